@@ -7,7 +7,7 @@ import { type NodeDescription, v1 } from '../proto/index.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
-import type { HostDescription } from '../services/model/host-description.ts'
+import type { HostDescription } from '../services/node/host-description.ts'
 import type { NodeProxy } from './proxy/types.ts'
 import type { Executor } from './executor/types.ts'
 

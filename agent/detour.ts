@@ -3,8 +3,8 @@
 import type { AgentMessage, ManagerMessage, ProbeAck, SessionProbe } from '../proto/index.ts'
 import { type Clock, sleep } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
-import { StatusError, hasCode } from '../runtime/errors.ts'
-import { CLONE_REPORT_MS } from '../services/model/clone.ts'
+import { StatusError } from '../runtime/errors.ts'
+import { CLONE_REPORT_MS } from '../services/node/clone.ts'
 import type { Remotes } from './remotes.ts'
 
 const PROBE_MS = 3_000
@@ -144,9 +144,8 @@ export class DirectRoute {
       this.#cancel = clock.after(this.#intervalMs, probe)
     }
     const probe = (): void => {
-      this.#cancel = sendProbe(this.#deps, leader, {}, (ack, error) => {
-        // A leader of 0.3 rejects probes, which also shows that it is reachable.
-        if (!ack && !hasCode(error, 'InvalidArgument')) return wait()
+      this.#cancel = sendProbe(this.#deps, leader, {}, ack => {
+        if (!ack) return wait()
         this.#restoredMs = clock.monotonic()
         onRestored()
       })

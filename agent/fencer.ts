@@ -5,7 +5,7 @@ import type { AgentMessage, Task, UnfencedTask } from '../proto/index.ts'
 import { sleep } from '../runtime/clock.ts'
 import { withTimeout } from '../runtime/deadline.ts'
 import { StatusError } from '../runtime/errors.ts'
-import { FENCE_GRACE_MS, hasExclusiveVolume, LEASE_MS } from '../services/model/fencing.ts'
+import { FENCE_GRACE_MS, hasExclusiveVolume, LEASE_MS } from '../services/data/fencing.ts'
 import {
   hasProcess,
   isDesired,
@@ -14,7 +14,7 @@ import {
   isTerminal,
   observedState,
   taskName,
-} from '../services/model/task.ts'
+} from '../services/task/task.ts'
 import type { Executor } from './executor/types.ts'
 import { Lease, type LeaseDeps } from './lease.ts'
 import { LeasedVolumes, type LeasedVolumesDeps } from './leased-volumes.ts'

@@ -2,7 +2,7 @@ import pLimit from 'p-limit'
 import type { Clock } from '../runtime/clock.ts'
 import { messageOf } from '../runtime/errors.ts'
 import type { Log } from '../runtime/log.ts'
-import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../services/model/fencing.ts'
+import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../services/data/fencing.ts'
 import type { Storage, StoredLease } from './storage.ts'
 
 type LeaseState = 'unconfirmed' | 'confirmed' | 'overridden' | 'ended'

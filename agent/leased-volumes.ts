@@ -5,12 +5,10 @@
 import type { Node, Task, VolumeLease } from '../proto/index.ts'
 import { equal } from '../runtime/equal.ts'
 import { Loop, type LoopContext } from '../runtime/loop.ts'
-import { objectOf, textsOf, normalizeCreateBody } from '../services/docker/containers/run-body.ts'
-import { isWithin, normalPath } from '../services/model/host-path.ts'
-import { runBinds } from '../services/docker/containers/run-binds.ts'
-import { volumeOfMount } from '../services/model/bound-volume.ts'
-import { runVolumes } from '../services/docker/containers/run-volumes.ts'
-import { expandTask } from '../services/template/expand.ts'
+import { type DataClaim, isDeclaredVolume } from '../services/data/claims.ts'
+import { claimsOf } from '../services/data/task-claims.ts'
+import { fromBody, objectOf, textsOf } from '../services/docker/containers/run-body.ts'
+import { isWithin } from '../services/data/host-path.ts'
 import type { Storage } from './storage.ts'
 
 export interface LeasedVolumesDeps extends LoopContext {
@@ -55,15 +53,14 @@ export class LeasedVolumes {
     if (this.#leases.length === 0) return false
     const names = new Set(this.#leases.map(({ volume }) => volume.toLowerCase()))
     const directories = this.#leases.flatMap(({ directory }) => directory ?? [])
-    const isLeased = (source: string): boolean =>
-      source.startsWith('/')
-        ? directories.some(directory => isWithin(normalPath(source), directory))
-        : names.has(source.toLowerCase())
+    const isLeased = (claim: DataClaim): boolean =>
+      isDeclaredVolume(claim)
+        ? names.has(claim.name.toLowerCase())
+        : claim.kind === 'path' && directories.some(directory => isWithin(claim.path, directory))
     const reached = new Set([task])
     for (const each of reached) {
-      const { volumes, volumesFrom } = mountsOf(each, node)
-      if (volumes.some(isLeased)) return true
-      for (const reference of volumesFrom)
+      if (claimsOf(each, node).some(isLeased)) return true
+      for (const reference of volumesFromOf(each))
         for (const other of tasks()) if (isContainer(other, reference)) reached.add(other)
     }
     return false
@@ -80,36 +77,14 @@ export class LeasedVolumes {
   }
 }
 
-interface Mounts {
-  /** Volume names and host paths. */
-  readonly volumes: readonly string[]
-  /** Names or IDs of the containers whose volumes the task mounts with `--volumes-from`. */
-  readonly volumesFrom: readonly string[]
-}
-
-function mountsOf(task: Task, node: Node): Mounts {
-  try {
-    if (!task.engine) {
-      const mounts = expandTask(task, node).container?.mounts ?? []
-      return {
-        volumes: mounts.map(mount => volumeOfMount(mount)?.name ?? mount.source),
-        volumesFrom: [],
-      }
-    }
-    const body = normalizeCreateBody(JSON.parse(new TextDecoder().decode(task.engine.config)))
-    const host = objectOf(body, 'HostConfig')
-    return {
-      volumes: [
-        ...runVolumes(host).map(({ name }) => name),
-        ...runBinds(host).map(({ source }) => source),
-      ],
-      volumesFrom: textsOf(host, 'VolumesFrom').map(entry => entry.split(':')[0] ?? ''),
-    }
-  } catch {
-    // If the request body or a template is invalid, no container is ever created, so nothing is
-    // mounted.
-    return { volumes: [], volumesFrom: [] }
-  }
+/** Returns the names or IDs of the containers that the task lists in `--volumes-from`. */
+function volumesFromOf({ engine }: Task): readonly string[] {
+  if (!engine) return []
+  // If the request body is invalid, no container is ever created.
+  const entries = fromBody(engine.config, [], body =>
+    textsOf(objectOf(body, 'HostConfig'), 'VolumesFrom'),
+  )
+  return entries.map(entry => entry.split(':')[0] ?? '')
 }
 
 function isContainer({ serviceName, status }: Task, reference: string): boolean {

@@ -1,7 +1,7 @@
 import { Gauge, type Registry } from 'prom-client'
 import { type Task, TaskState, type TaskStatus, type NodeDescription } from '../proto/index.ts'
 import { TASK_FAILURES } from '../runtime/errors.ts'
-import { stateName } from '../services/model/task.ts'
+import { stateName } from '../services/task/task.ts'
 import { IO, LONG, instruments } from '../runtime/instruments.ts'
 import { ProxyMetrics } from './proxy/metrics.ts'
 

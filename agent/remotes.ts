@@ -1,4 +1,5 @@
 import pLimit from 'p-limit'
+import { decodeUtf8 } from '../runtime/decode.ts'
 import { messageOf } from '../runtime/errors.ts'
 import type { Fs } from '../runtime/fs.ts'
 import type { Log } from '../runtime/log.ts'
@@ -42,7 +43,7 @@ export class Remotes {
     try {
       const bytes = await fs.read(path)
       if (!bytes) return
-      const parsed: unknown = JSON.parse(new TextDecoder().decode(bytes))
+      const parsed: unknown = JSON.parse(decodeUtf8(bytes))
       if (!Array.isArray(parsed)) throw new Error('not a list')
       for (const address of parsed) if (typeof address === 'string') this.#add(address)
     } catch (error) {
@@ -105,7 +106,7 @@ export class Remotes {
     return shares.at(-1)?.[0]
   }
 
-  /** Adds an address. Ignores the empty address, which release 0.2 may have saved. */
+  /** An empty address is ignored, whether it comes from the operator, the disk or a manager. */
   #add(address: string): void {
     if (address !== '' && !this.#weights.has(address)) this.#weights.set(address, 0)
   }

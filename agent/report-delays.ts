@@ -1,8 +1,8 @@
 // Decides how long a status report may be delayed so that it can be batched with others. Each batch
 // causes a write on every manager, which costs far more than the individual statuses in it.
 import { type Task, TaskState, type TaskStatus } from '../proto/index.ts'
-import { isMonitored } from '../services/model/monitor.ts'
-import { awaitsPorts } from '../services/model/listening.ts'
+import { isMonitored } from '../services/release/monitor.ts'
+import { awaitsPorts } from '../services/task/listening.ts'
 
 /**
  * Delay for reporting urgent changes. Those that occur within this window are sent in one batch.

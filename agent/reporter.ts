@@ -1,6 +1,6 @@
 import type { AgentMessage, Task, TaskStatus } from '../proto/index.ts'
 import type { Clock } from '../runtime/clock.ts'
-import { isSameStatus } from '../services/model/task-fields.ts'
+import { isSameStatus } from '../services/task/fields.ts'
 import { ReportDelays } from './report-delays.ts'
 
 /** Maximum number of reports in a batch. */

@@ -23,8 +23,8 @@ const WELCOME_MS = 5_000
  */
 const RECONNECT_WINDOW_FACTOR = 10
 /**
- * Base timeout after a manager has acknowledged the hello message, if it repeats that
- * acknowledgement. This timeout then expires only if the manager has failed.
+ * Base timeout after a manager has acknowledged the hello message. The manager repeats that
+ * acknowledgement, so this timeout expires only if the manager has failed.
  */
 const QUEUED_WELCOME_MS = 10_000
 const MAX_WELCOME_MS = 60_000
@@ -209,8 +209,7 @@ export class AgentSession {
     if (received.message === 'challenge')
       return this.#send({ message: 'instance', instance: this.#attempt.instance() })
     if (received.message === 'received') {
-      if (this.#openedMs === undefined)
-        this.#awaitWelcome(received.received.repeats ? QUEUED_WELCOME_MS : MAX_WELCOME_MS)
+      if (this.#openedMs === undefined) this.#awaitWelcome(QUEUED_WELCOME_MS)
       return
     }
     if (this.#openedMs === undefined && received.message !== 'welcome') {

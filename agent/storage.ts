@@ -11,6 +11,7 @@ import {
   v1,
   type VolumeLease,
 } from '../proto/index.ts'
+import { decodeUtf8 } from '../runtime/decode.ts'
 import { messageOf } from '../runtime/errors.ts'
 import type { Fs } from '../runtime/fs.ts'
 import type { Log } from '../runtime/log.ts'
@@ -115,7 +116,7 @@ export class Storage {
 
   loadLease(): Promise<StoredLease> {
     return this.#load(`${this.#dir}/lease`, bytes => {
-      const text = new TextDecoder().decode(bytes)
+      const text = decodeUtf8(bytes)
       return text === 'overridden' ? text : Number(text)
     })
   }

@@ -3,6 +3,7 @@
 // was disconnected, its task is newer than the backup from which the cluster was restored, or its
 // task belonged to a previous node ID of this host.
 import type { Log } from '../runtime/log.ts'
+import { normalPath, pathsOverlap } from '../services/data/host-path.ts'
 import type { ContainerSummary, Executor, TaskObjects } from './executor/types.ts'
 import type { AgentMetrics } from './metrics.ts'
 
@@ -67,7 +68,9 @@ export class StrayContainers {
     if (sources.length === 0) return ''
     if (this.#listed !== this.#expected) return 'the containers on this node have been listed'
     for (const { containerId, writes = [] } of this.#running.values()) {
-      const shared = sources.find(source => writes.some(other => overlaps(source, other)))
+      const shared = sources.find(source =>
+        writes.some(other => pathsOverlap(locationOf(source), locationOf(other))),
+      )
       if (shared)
         return `container ${containerId.slice(0, 12)}, which writes to ${shared}, has stopped`
     }
@@ -100,11 +103,7 @@ export class StrayContainers {
   }
 }
 
-/**
- * Whether two mount sources overlap: they are the same volume name, or one host path contains the
- * other.
- */
-function overlaps(left: string, right: string): boolean {
-  const [a = '', b = ''] = [left, right].map(source => source.replace(/\/*$/, '/'))
-  return a.startsWith(b) || b.startsWith(a)
+/** Normalizes a mount source, which is a volume's name or a host path. */
+function locationOf(source: string): string {
+  return source.startsWith('/') ? normalPath(source) : source
 }

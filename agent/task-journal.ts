@@ -66,11 +66,7 @@ export class TaskJournal {
     this.#delayed.get(id)?.cancel()
     this.#delayed.delete(id)
     this.#pending.set(id, pending)
-    const running = this.#writing.get(id)
-    if (running) return running
-    const writing = this.#write(id)
-    this.#writing.set(id, writing)
-    return writing
+    return this.#writing.getOrInsertComputed(id, () => this.#write(id))
   }
 
   async #write(id: string): Promise<void> {

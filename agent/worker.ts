@@ -9,15 +9,15 @@ import {
 } from '../proto/index.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { Loop } from '../runtime/loop.ts'
-import { writtenVolumes } from '../services/model/task-shutdown.ts'
-import { writtenSources } from '../services/template/written.ts'
+import { writtenVolumes } from '../services/task/shutdown.ts'
+import { writtenSources } from '../services/data/selections.ts'
 import {
   isStandalone,
   isTerminal,
   isDesired,
   observedState,
   taskName,
-} from '../services/model/task.ts'
+} from '../services/task/task.ts'
 import type { Executor } from './executor/types.ts'
 import type { ObjectStore } from './objects.ts'
 import type { Reporter } from './reporter.ts'
@@ -117,6 +117,7 @@ export class Worker {
     this.#unwatch = executor.watch(
       (taskId, atMs) => this.#changed(taskId, atMs),
       () => this.#deps.describe(),
+      containerId => this.#bridgeChanged(containerId),
     )
     this.#reconcileLoop.trigger()
     await this.fencer.begin()
@@ -351,6 +352,14 @@ export class Worker {
     }
     for (const { manager } of this.#entries.values()) manager.poke()
     this.#reconcileLoop.trigger()
+  }
+
+  /** A user may connect a container to the default bridge besides its cluster networks. */
+  #bridgeChanged(containerId: string): void {
+    for (const { manager } of this.#entries.values()) {
+      const { networks, status } = manager.task
+      if (networks.length > 0 && status?.container?.containerId === containerId) manager.poke()
+    }
   }
 
   /**

@@ -7,14 +7,12 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
-  renameSync,
-  rmSync,
   statSync,
-  writeFileSync,
 } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, isAbsolute, join } from 'node:path'
 import { Script } from 'node:vm'
+import { replaceFileSync } from '../runtime/replace-file.ts'
 import { lazyRequire } from './lazy-require.ts'
 
 export interface LoadedBundle {
@@ -24,10 +22,14 @@ export interface LoadedBundle {
   save(): void
 }
 
-/** Returns the path of the user's cache, or undefined if there is no directory for it. */
-export function codeCachePath(env: NodeJS.ProcessEnv): string | undefined {
+/** Returns the path of a file in the user's cache, or undefined if there is no directory for it. */
+export function userCachePath(env: NodeJS.ProcessEnv, name: string): string | undefined {
   const dir = env['XDG_CACHE_HOME'] || join(env['HOME'] ?? '', '.cache')
-  return isAbsolute(dir) ? join(dir, 'skein', 'cli-bytecode') : undefined
+  return isAbsolute(dir) ? join(dir, 'skein', name) : undefined
+}
+
+export function codeCachePath(env: NodeJS.ProcessEnv): string | undefined {
+  return userCachePath(env, 'cli-bytecode')
 }
 
 /**
@@ -79,14 +81,9 @@ function writeCache(path: string, key: Buffer, script: Script): void {
     const data = script.createCachedData()
     const length = Buffer.alloc(4)
     length.writeUInt32LE(data.length)
-    try {
-      // V8 does not verify the content, so it must be on disk before it gets its name.
-      const options = { mode: 0o600, flag: 'wx', flush: true }
-      writeFileSync(draft, Buffer.concat([key, length, data]), options)
-      renameSync(draft, path)
-    } finally {
-      rmSync(draft, { force: true })
-    }
+    // V8 does not verify the content, so it must be on disk before it gets its name.
+    const options = { mode: 0o600, flag: 'wx', flush: true }
+    replaceFileSync(path, draft, Buffer.concat([key, length, data]), options)
   } catch {
     // The disk may be full or read-only, which only makes the next command slower.
   }

@@ -1,10 +1,9 @@
 import type { Readable, Writable } from 'node:stream'
 import type { Clock } from '../runtime/clock.ts'
 import type { Random } from '../runtime/random.ts'
-import type { CheckoutFiles } from './attempt/checkout.ts'
+import type { CheckoutFiles } from './git-deploy/checkout.ts'
 import type { Api } from './connection.ts'
-import type { BuiltImageIds } from '../services/compose/deploy/local.ts'
-import type { ComposeBuild, FoundPath } from '../services/compose/stack.ts'
+import type { FoundPath } from '../services/compose/stack.ts'
 import type { Paint } from './output/color.ts'
 import type { RemoteAccess } from './remote.ts'
 import type { Scope } from './scope.ts'
@@ -48,6 +47,8 @@ export interface ShowOptions {
   readonly env?: Readonly<Record<string, string>>
   /** Data for the program's standard input. By default, standard input is inherited. */
   readonly input?: string
+  /** Receives the program's standard output and standard error, in place of the terminal. */
+  readonly onOutput?: (text: string) => void
 }
 
 export type ProgressMode = 'auto' | 'tty' | 'plain' | 'quiet'
@@ -65,9 +66,8 @@ export interface Attempt {
   /** Receives the names of the variables that the Compose files need, and that have no value. */
   readonly onUnset?: (names: readonly string[]) => void
   readonly files: CheckoutFiles
-  readonly builds: {
-    run(context: CommandContext, api: Api, builds: readonly ComposeBuild[]): Promise<BuiltImageIds>
-  }
+  /** See AttemptInput.builds. The deploy updates it. */
+  readonly builds: Map<string, string>
 }
 
 /**
@@ -94,6 +94,8 @@ export interface CommandContext {
   readonly scope: Scope
   readonly selection: DaemonSelection
   readonly progress: ProgressMode
+  /** Whether the command leaves out routine details and progress, and its builds' output. */
+  readonly isBrief?: boolean
   readonly paint: Paint
   readonly version: string
   /**

@@ -167,7 +167,7 @@ export async function main(): Promise<{
     const exitCode = await run(process.argv.slice(2), deps)
     return { exitCode, isCacheable }
   }
-  const { runAttempt } = await import('./attempt/run.ts')
+  const { runAttempt } = await import('./git-deploy/run.ts')
   const input = JSON.parse(Buffer.from(await readInput()).toString()) as AttemptInput
   writeFileSync(RESULT_FD, JSON.stringify(await runAttempt(process.argv.slice(3), input, deps)))
   // An attempt runs in a sandbox, which must leave nothing behind for later commands.

@@ -1,8 +1,10 @@
-import { type FileHandle, mkdir, open, rename, rm } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { flushDirectory } from '../runtime/fs.ts'
+import { replaceFile } from '../runtime/replace-file.ts'
 import { Failure } from './failure.ts'
 
-const OWNER_ONLY = 0o600
+const NEW_PRIVATE_FILE = { flag: 'wx', mode: 0o600, flush: true }
 
 /** Implements Context.writePrivateFile() using the real file system. */
 export async function writePrivateFile(
@@ -11,35 +13,14 @@ export async function writePrivateFile(
   { createDirectory = false }: { readonly createDirectory?: boolean } = {},
 ): Promise<void> {
   const temporary = `${path}.${process.pid}.tmp`
-  const onDisk = async <T>(work: Promise<T>): Promise<T> => {
-    try {
-      return await work
-    } catch (error) {
-      throw new Failure(`cannot write ${path}: ${(error as Error).message}`, { cause: error })
-    }
-  }
-  if (createDirectory) await onDisk(mkdir(dirname(path), { recursive: true, mode: 0o700 }))
-  const file = await onDisk(open(temporary, 'wx', OWNER_ONLY))
   try {
-    for await (const chunk of chunks) await onDisk(file.writeFile(chunk))
-    await onDisk(file.sync())
-    await file.close()
-    await onDisk(rename(temporary, path))
+    if (createDirectory) await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    await replaceFile(path, temporary, () => writeFile(temporary, chunks, NEW_PRIVATE_FILE))
+    // Windows cannot sync a directory.
+    if (process.platform !== 'win32') await flushDirectory(dirname(path))
   } catch (error) {
-    await file.close().catch(() => undefined)
-    await rm(temporary, { force: true })
-    throw error
-  }
-  await onDisk(syncDirectory(dirname(path)))
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  // Windows cannot sync a directory.
-  if (process.platform === 'win32') return
-  const directory: FileHandle = await open(path, 'r')
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
+    // An error of the chunks' source has its own explanation.
+    if (!(error instanceof Error && 'syscall' in error)) throw error
+    throw new Failure(`cannot write ${path}: ${error.message}`, { cause: error })
   }
 }

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { nearest } from '../services/format/suggest.ts'
 import { examplesHelp } from '../services/help/examples.ts'
-import { capitalize } from '../services/model/enum-names.ts'
+import { capitalize } from '../services/kinds/enum-names.ts'
 import type { CommandContext } from './context.ts'
 import { EXIT_HELP, type Failure, usage } from './failure.ts'
 import {

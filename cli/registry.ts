@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Platform } from '../proto/index.ts'
 import { messageOf } from '../runtime/errors.ts'
 import {
@@ -46,7 +46,7 @@ export async function resolveImage(
     )
     const body = await session.get(`manifests/${location.tag}`, MANIFEST_TYPES)
     const manifest = JSON.parse(body) as Manifest
-    const digest = `sha256:${createHash('sha256').update(body).digest('hex')}`
+    const digest = `sha256:${hash('sha256', body)}`
     const named = bare.endsWith(`:${location.tag}`) ? bare : `${bare}:${location.tag}`
     return { image: `${named}@${digest}`, platforms: await platformsOf(manifest, session) }
   } catch (error) {

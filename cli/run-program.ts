@@ -16,13 +16,17 @@ const TIMEOUT_MS = 60_000
 export async function showProgram(
   name: string,
   args: readonly string[],
-  { env, input, signal }: ShowOptions & { readonly signal: AbortSignal },
+  { env, input, onOutput, signal }: ShowOptions & { readonly signal: AbortSignal },
 ): Promise<void> {
+  const output = onOutput ? 'pipe' : 'inherit'
   const child = spawn(name, [...args], {
-    stdio: [input === undefined ? 'inherit' : 'pipe', 'inherit', 'inherit'],
+    stdio: [input === undefined ? 'inherit' : 'pipe', output, output],
     env: { ...process.env, ...env },
     signal,
   })
+  if (onOutput)
+    for (const stream of [child.stdout, child.stderr])
+      stream?.setEncoding('utf8').on('data', onOutput)
   child.stdin?.on('error', () => undefined)
   child.stdin?.end(input)
   const code = await exitCodeOf(child, name)

@@ -25,7 +25,7 @@ async function runQuery<T>(query: keyof PlanQueries, input: unknown): Promise<T>
 const queries: PlanQueries = {
   objects: input => runQuery('objects', input),
   locatePaths: input => runQuery('locatePaths', input),
-  cluster: () => runQuery('cluster', undefined),
+  planPromotion: input => runQuery('planPromotion', input),
 }
 
 process.on('disconnect', () => process.exit())

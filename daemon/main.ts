@@ -38,7 +38,7 @@ import { ShutdownGuard } from './api/shutdown-guard.ts'
 import { BAD_USAGE, exitWithError } from './process/exit.ts'
 import { raisePriority } from './process/priority.ts'
 import { processMetrics } from './process/metrics.ts'
-import { toolThreads } from '../services/model/small-host.ts'
+import { toolThreads } from '../services/backup/small-host.ts'
 import { surviveUnhandledRejections } from './process/unhandled.ts'
 import { VERSION } from './version.ts'
 
@@ -58,7 +58,6 @@ async function main(): Promise<void> {
   const file = await configFile(systemFs, String(flags['config']))
   const config = resolveConfig(flags, process.env, file)
   await checkGrpcInternals(systemClock)
-  // The version tells the DNS standby that this daemon will take the port over.
   await lockDataDir(config.dataDir, `skein daemon, version ${VERSION}`)
   await lockNetwork(`skein daemon with data directory ${config.dataDir}`)
   const niceness = raisePriority()

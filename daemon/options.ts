@@ -22,8 +22,8 @@ export interface DaemonOption<T extends string | number = string | number> {
   /** The allowed values, if the option is an enumeration. */
   readonly choices?: readonly T[]
   /**
-   * The option's original name from an earlier release. It is still accepted as a flag, an
-   * environment variable and a configuration key.
+   * Another name for the option, which is accepted as a flag, an environment variable and a
+   * configuration key.
    */
   readonly alias?: string
 }

@@ -3,7 +3,7 @@
 import { buffer } from 'node:stream/consumers'
 import { readBackup } from '../proto/backup-file.ts'
 import { createMemoryStore } from '../manager/state/store/memory-proposer.ts'
-import { readRestorable } from '../manager/data/cluster-restore/state.ts'
+import { readRestorable } from '../manager/cluster-backup/restore/state.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { messageOf } from '../runtime/errors.ts'
 import { silentLog } from '../runtime/log.ts'

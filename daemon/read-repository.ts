@@ -11,7 +11,7 @@ import {
   type RepositoryRequest,
   type RepositoryResponse,
   STATE_REPOSITORY,
-} from '../services/model/backup-repository.ts'
+} from '../services/backup/repository.ts'
 import {
   listStates,
   requireOneCluster,
@@ -23,7 +23,7 @@ import {
   parseRestoredRepository,
   type RepositoryListing,
   restoredRepository,
-} from '../services/model/backup-lineage.ts'
+} from '../services/backup/lineage.ts'
 import { withoutPassword } from '../agent/volumes/restic/errors.ts'
 import { shellQuote } from '../runtime/text.ts'
 

@@ -3,6 +3,7 @@
 // directory concurrently.
 import { createInterface } from 'node:readline/promises'
 import { nodeFs } from 'raft-ts/storage'
+import { decodeUtf8 } from '../runtime/decode.ts'
 import { StatusError } from '../runtime/errors.ts'
 import { systemFs } from '../runtime/fs.ts'
 import { systemRandom } from '../runtime/random.ts'
@@ -56,7 +57,7 @@ async function promptUser(question: string): Promise<string | undefined> {
 async function unlockKey(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return promptUser('Unlock key for this manager: ')
   const bytes = await systemFs.read(path)
-  if (bytes) return new TextDecoder().decode(bytes).trim()
+  if (bytes) return decodeUtf8(bytes).trim()
   throw new StatusError('NotFound', `--unlock-key-file: ${path} does not exist`)
 }
 

@@ -9,9 +9,9 @@ import { staleHostWatcher } from './nodes/dispatcher/stale-hosts.ts'
 import { networkEncryption } from './workloads/networks/encryption.ts'
 import { drainFinisher } from './workloads/drain/loop.ts'
 import { floatingAssigner } from './nodes/floating/loop.ts'
-import { volumeFailovers } from './workloads/failover/loop.ts'
-import { failoverEvaluator } from './workloads/failover/readiness-loop.ts'
-import { type LeaderDeps, type LeaderLoop, loopDeps } from './loops/loop.ts'
+import { volumeFailovers } from './relocation/failover/loop.ts'
+import { failoverEvaluator } from './relocation/failover/readiness-loop.ts'
+import { type LeaderDeps, type LeaderLoop, loopDeps } from './controller/loop.ts'
 import { nodeEnforcer } from './workloads/orchestrator/enforcer.ts'
 import { Orchestrator } from './workloads/orchestrator/orchestrator.ts'
 import { reaper } from './workloads/orchestrator/reaper.ts'
@@ -22,33 +22,35 @@ import { setAsideLoop } from './data/volumes/set-aside/loop.ts'
 import { pathSurveyor } from './data/paths/loop.ts'
 import { rebalancer } from './workloads/rebalance/loop.ts'
 import { stackReconciler } from './workloads/stack/lifecycle/reconciler.ts'
-import { checkpointLoop } from './workloads/checkpoints/loop.ts'
-import { checkpointTransfers } from './workloads/checkpoints/transfers.ts'
+import { checkpointLoop } from './data/checkpoints/loop.ts'
+import { checkpointTransfers } from './data/checkpoints/transfers.ts'
 import { withServiceRestores } from './upgrade/service-restores.ts'
-import { rollbackEndings } from './workloads/stack/undo/finish.ts'
+import { codeRestorer } from './workloads/stack/undo/finish.ts'
+import { cloneLoop } from './workloads/stack/clone/loop.ts'
+import { rollbackOperations } from './workloads/stack/undo/operation.ts'
 import { deployOutcomes } from './workloads/stack/outcome/loop.ts'
-import { declaredSettings } from './api/volume/backup/declared-settings.ts'
+import { declaredSettings } from './workloads/stack/backup/declared-settings.ts'
 import { rollouts } from './workloads/rollout/loop.ts'
 import { revisionWatch } from './workloads/rollout/watch/loop.ts'
 import { scheduleReconciler } from './workloads/schedules/loop.ts'
-import { Scheduler } from './workloads/scheduler/scheduler.ts'
-import { timekeeper } from './loops/timekeeper.ts'
+import { Scheduler } from './scheduler/scheduler.ts'
+import { timekeeper } from './controller/timekeeper.ts'
 import { backupHolders } from './data/volumes/holders/loop.ts'
 import { type BackupQueue, volumeBackups } from './data/volumes/backup/loop.ts'
 import { leftoverCleaner } from './data/volumes/move/leftovers.ts'
 import { oldCopyCleaner } from './data/volumes/move/old-copies.ts'
 import { seedReverts } from './data/volumes/seed/revert-loop.ts'
-import { VolumeMover } from './data/volumes/move/mover.ts'
+import { dataOperationLoop } from './data/operation/loop.ts'
 import { volumeInventory } from './data/volumes/inventory.ts'
 import type { OpenStream } from './nodes/dispatcher/streams.ts'
 import { type OneOffCleaner, oneOffCleaner } from './workloads/one-off/loop.ts'
 import { autoscaler } from './workloads/autoscale/loop.ts'
-import { isDrill } from '../services/model/drill.ts'
+import { isDrill } from '../services/node/drill.ts'
 import { groupHealth } from './workloads/group-health/loop.ts'
-import { slotDataMover } from './workloads/slot-data/loop.ts'
+import { slotDataMover } from './relocation/slot-data/loop.ts'
 import { recordReplacedData } from './workloads/stack/backup/replaced.ts'
 import { awaitsStackData } from './workloads/stack/backup/unstarted.ts'
-import { keptVolumeRecorder } from './workloads/slot-data/records.ts'
+import { keptVolumeRecorder } from './relocation/slot-data/records.ts'
 import { fileCopyChecker } from './workloads/containers/file-copies.ts'
 import { stackBackupMembers } from './workloads/stack/backup/members.ts'
 
@@ -71,8 +73,12 @@ export function leaderLoops(given: LeaderDeps): {
   const { loop: schedulerLoop, placer } = new Scheduler(deps, addresses)
   const oneOffs = oneOffCleaner(deps)
   const { loop: backupLoop, queue: backups } = volumeBackups(nodeDeps, awaitsStackData)
-  const endings = withServiceRestores(deps.clock, rollbackEndings(deps, declaredSettings))
-  const checkpoints = checkpointLoop(nodeDeps, endings)
+  const restoreCode = withServiceRestores(deps.clock, codeRestorer(deps, declaredSettings))
+  const checkpoints = checkpointLoop(nodeDeps)
+  const dataOperations = dataOperationLoop(
+    { ...nodeDeps, remake: recreateContainer, recordReplaced: recordReplacedData },
+    tx => rollbackOperations({ ...nodeDeps, restoreCode }, tx),
+  )
   const unlessDrill = (loop: LeaderLoop) => (deps.store.view(isDrill) ? [] : [loop])
   return {
     loops: [
@@ -96,6 +102,7 @@ export function leaderLoops(given: LeaderDeps): {
       stackReconciler(nodeDeps),
       deployOutcomes(deps, declaredSettings),
       checkpoints.loop,
+      cloneLoop({ ...nodeDeps, settingsFor: declaredSettings }),
       setAsideLoop(nodeDeps),
       checkpointTransfers(nodeDeps),
       volumeInventory(nodeDeps, checkpoints.onListed),
@@ -108,7 +115,7 @@ export function leaderLoops(given: LeaderDeps): {
       networkEncryption(deps),
       ...unlessDrill(floatingAssigner(deps)),
       certificateKeeper(deps),
-      new VolumeMover(nodeDeps, recreateContainer, recordReplacedData).loop,
+      dataOperations,
       drainFinisher(deps),
       slotDataMover(nodeDeps, addresses),
       keptVolumeRecorder(nodeDeps),

@@ -23,14 +23,14 @@ import { type ManagerGroupStatus, getManagerStatus } from './api/cluster/manager
 import { alertProblems, knownProblems } from './api/cluster/problems.ts'
 import type { Dispatcher } from './nodes/dispatcher/dispatcher.ts'
 import { type DialLeader, AgentRelay } from './nodes/dispatcher/relay.ts'
-import { locateBundle } from './nodes/content/bundles.ts'
+import { locateBundle } from './images/bundles.ts'
 import { ImageRemovals } from './nodes/engines/image-removal.ts'
 import { imageHandler } from './nodes/engines/images.ts'
 import { engineHandlers } from './nodes/engines/relay.ts'
 import { logsHandlers } from './nodes/logbroker/logs.ts'
-import type { LeaderLoop } from './loops/loop.ts'
+import type { LeaderLoop } from './controller/loop.ts'
 import { raftHandlers } from './nodes/role/raft-service.ts'
-import { explain } from './workloads/scheduler/explain.ts'
+import { explain } from './scheduler/explain.ts'
 import { raftStatusOf, type ManagerDisk, managerFacts } from './api/cluster/self-report.ts'
 import { FsyncWindow } from './state/raft/fsync-window.ts'
 import type { EtcdPlacement } from './state/etcd/member.ts'
@@ -41,7 +41,7 @@ import type { Store, Tx } from './state/store/types.ts'
 import { type LeaderTerm, leaderTerm } from './leader-term.ts'
 import { convertState, needsConversion } from './upgrade/convert.ts'
 import { guardedClients, type OutboundClients } from './drill/clients.ts'
-import { isDrill } from '../services/model/drill.ts'
+import { isDrill } from '../services/node/drill.ts'
 
 export interface ManagerOptions extends RaftMemberOptions, OutboundClients {
   readonly nodeId: string
@@ -329,11 +329,11 @@ export class Manager {
   /** Converts older state, then checks the leadership again. */
   async #convert(): Promise<void> {
     try {
-      await convertState({ ...this.#options, member: this.#member })
-      this.#log.info('converted the state of an older release')
+      await convertState(this.store, this.#options.nodeId, this.#options.clock.now())
+      this.#log.info('converted the stored state')
       this.#leadershipChanged()
     } catch (error) {
-      this.#log.error('cannot convert the state of an older release', { error: messageOf(error) })
+      this.#log.error('cannot convert the stored state', { error: messageOf(error) })
       this.#options.clock.after(CONVERSION_RETRY_MS, () => this.#leadershipChanged())
     }
   }

@@ -164,6 +164,8 @@ export interface PastRevision {
   readonly message: string
   /** The commit that a Git link deployed as this revision, or ''. */
   readonly commit: string
+  /** The stack whose images this revision has received, with its revision, or ''. */
+  readonly imagesFrom: string
   /** Result of the revision's rollout or deploy. Empty if there was none. */
   readonly result: string
   /** Whether the revision's deploy is still waiting for its final outcome. */
@@ -236,6 +238,8 @@ export interface ComposeDeployRequest {
   readonly dryRun: boolean
   /** If true, registries are not asked for newer images with the same name. */
   readonly keepImages?: boolean
+  /** The stack whose images the deploy promotes, or '' for none. */
+  readonly imagesFrom?: string
   /** If true, a migration or hook that exits with an error does not fail the deploy. */
   readonly ignoreMigrationErrors?: boolean
   /** If true, the deploy accepts the risks to data that would otherwise reject it. */

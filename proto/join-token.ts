@@ -1,6 +1,6 @@
 // Join token format: SKNTKN-1-<digest of the root certificate>-<secret>. The digest lets a joining
 // node verify the cluster, and the secret lets the cluster verify the node.
-import { X509Certificate, createHash, timingSafeEqual } from 'node:crypto'
+import { hash, timingSafeEqual, X509Certificate } from 'node:crypto'
 import { StatusError } from '../runtime/errors.ts'
 
 const PREFIX = 'SKNTKN'
@@ -70,13 +70,13 @@ export function parseRoot(certificatePem: string): X509Certificate {
  */
 export function rootDigest(root: string | X509Certificate): string {
   const { raw } = typeof root === 'string' ? parseRoot(root) : root
-  const hash = createHash('sha256').update(raw).digest('hex')
-  return BigInt(`0x${hash}`).toString(36).padStart(DIGEST_LENGTH, '0')
+  const digest = hash('sha256', raw)
+  return BigInt(`0x${digest}`).toString(36).padStart(DIGEST_LENGTH, '0')
 }
 
 /** Compares two secrets in constant time. An empty secret never matches. */
 export function sameSecret(left: string, right: string): boolean {
   if (left === '' || right === '') return false
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
+  const digest = (text: string): Buffer => hash('sha256', text, 'buffer')
   return timingSafeEqual(digest(left), digest(right))
 }

@@ -214,3 +214,8 @@ export function messageOf(thrown: unknown): string {
 export function hasCode(thrown: unknown, ...codes: readonly Code[]): thrown is StatusError {
   return thrown instanceof StatusError && codes.includes(thrown.code)
 }
+
+/** Creates the error for a valid request that is not allowed in the cluster's current state. */
+export function failedPrecondition(message: string): StatusError {
+  return new StatusError('FailedPrecondition', message)
+}

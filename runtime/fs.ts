@@ -1,6 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { dirname } from 'node:path'
 import pLimit from 'p-limit'
+import { replaceFile } from './replace-file.ts'
 
 /**
  * Provides access to small files, which are read and written as a whole. After a crash, a file
@@ -37,14 +38,11 @@ export const systemFs: Fs = {
     // Use a unique temporary name, so that concurrent writers do not collide. The counter resets
     // when the process restarts, so names may then be reused.
     const temporary = `${path}.${++writes}.tmp`
-    const file = await openNew(temporary, mode)
-    try {
+    await replaceFile(path, temporary, async () => {
+      await using file = await openNew(temporary, mode)
       await file.writeFile(data)
       await limitFlushes(() => file.sync())
-    } finally {
-      await file.close()
-    }
-    await fs.rename(temporary, path)
+    })
     await syncDirectory(dirname(path))
   },
 
@@ -84,12 +82,8 @@ function syncDirectory(path: string): Promise<void> {
 
 /** Flushes a directory's entries to disk. */
 export async function flushDirectory(path: string): Promise<void> {
-  const directory = await fs.open(path, 'r')
-  try {
-    await limitFlushes(() => directory.sync())
-  } finally {
-    await directory.close()
-  }
+  await using directory = await fs.open(path, 'r')
+  await limitFlushes(() => directory.sync())
 }
 
 /**

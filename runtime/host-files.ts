@@ -38,13 +38,9 @@ export const systemHostFiles: HostFiles = {
   },
 
   async overwrite(path, data) {
-    const file = await fs.open(path, 'r+')
-    try {
-      await file.truncate()
-      await file.writeFile(data)
-    } finally {
-      await file.close()
-    }
+    await using file = await fs.open(path, 'r+')
+    await file.truncate()
+    await file.writeFile(data)
   },
 }
 

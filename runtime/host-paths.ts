@@ -159,12 +159,8 @@ async function identityOf(path: string): Promise<string> {
 }
 
 async function isEmpty(directory: string, ignores?: (name: string) => boolean): Promise<boolean> {
-  const entries = await fs.opendir(directory, { bufferSize: 1 }).catch(() => undefined)
-  try {
-    let entry = await entries?.read()
-    while (entry && ignores?.(entry.name)) entry = await entries?.read()
-    return entry === null
-  } finally {
-    await entries?.close()
-  }
+  await using entries = await fs.opendir(directory, { bufferSize: 1 }).catch(() => undefined)
+  let entry = await entries?.read()
+  while (entry && ignores?.(entry.name)) entry = await entries?.read()
+  return entry === null
 }

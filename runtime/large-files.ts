@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Readable } from 'node:stream'
+import { replaceFile } from './replace-file.ts'
 import { flushDirectory, ignoreErrors } from './fs.ts'
 
 /** Provides streaming access to files that may not fit into memory. */
@@ -31,15 +32,9 @@ export const systemLargeFiles: LargeFiles = {
   async write(path, temporary, content) {
     await createDirectory(dirname(temporary))
     await createDirectory(dirname(path))
-    const file = await fs.open(temporary, 'w', 0o600)
-    try {
-      await fs.writeFile(file, content)
-      await file.sync()
-      await fs.rename(temporary, path)
-    } finally {
-      await file.close()
-      await fs.rm(temporary, { force: true })
-    }
+    await replaceFile(path, temporary, () =>
+      fs.writeFile(temporary, content, { mode: 0o600, flush: true }),
+    )
     await flushDirectory(dirname(path))
   },
 

@@ -71,6 +71,10 @@ export class PinnedFile {
     return this.#handle.close()
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
   async currentFacts(): Promise<FileFacts> {
     return factsOf(await this.#handle.stat({ bigint: true }))
   }
@@ -88,12 +92,8 @@ export class PinnedFile {
    * not exist.
    */
   async withChild<T>(name: string, work: (file: PinnedFile) => Promise<T>): Promise<T | undefined> {
-    const file = await this.child(name)
-    try {
-      return file && (await work(file))
-    } finally {
-      await file?.close()
-    }
+    await using file = await this.child(name)
+    return file && (await work(file))
   }
 
   factsOf(name: string): Promise<FileFacts | undefined> {
@@ -124,17 +124,13 @@ export class PinnedFile {
 
   /** Streams the content of this regular file, beginning at the offset `start`. */
   async *read(start = 0): AsyncGenerator<Buffer> {
-    const file = await fs.open(this.#self('file'), 'r')
-    try {
-      for (let position = start; ;) {
-        const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, this.facts.size + 1_024))
-        const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
-        if (bytesRead === 0) return
-        position += bytesRead
-        yield buffer.subarray(0, bytesRead)
-      }
-    } finally {
-      await file.close()
+    await using file = await fs.open(this.#self('file'), 'r')
+    for (let position = start; ;) {
+      const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, this.facts.size + 1_024))
+      const { bytesRead } = await file.read(buffer, 0, buffer.length, position)
+      if (bytesRead === 0) return
+      position += bytesRead
+      yield buffer.subarray(0, bytesRead)
     }
   }
 
@@ -143,7 +139,7 @@ export class PinnedFile {
    * extended first, so that it stays unchanged if the disk is full.
    */
   async overwriteWith(source: PinnedFile): Promise<void> {
-    const file = await fs.open(this.#self('file'), 'r+')
+    await using file = await fs.open(this.#self('file'), 'r+')
     const copy = async (start: number, end: number): Promise<void> => {
       let position = start
       for await (const chunk of source.read(start)) {
@@ -153,16 +149,12 @@ export class PinnedFile {
         if (position >= end) return
       }
     }
-    try {
-      await copy(this.facts.size, Infinity).catch(async (error: unknown) => {
-        await file.truncate(this.facts.size)
-        throw error
-      })
-      await copy(0, this.facts.size)
-      await file.truncate(source.facts.size)
-    } finally {
-      await file.close()
-    }
+    await copy(this.facts.size, Infinity).catch(async (error: unknown) => {
+      await file.truncate(this.facts.size)
+      throw error
+    })
+    await copy(0, this.facts.size)
+    await file.truncate(source.facts.size)
   }
 
   /**

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { replaceFile } from './replace-file.ts'
 import { systemFs, type Fs } from './fs.ts'
 
 /** The file system type that statfs(2) reports for a tmpfs on Linux. */
@@ -53,11 +54,12 @@ export const systemPrivateFiles: PrivateFiles = {
     // Create a new file each time, so that a file mounted in a container never changes.
     const next = join(dirname(path), `.${basename(path)}.new`)
     await fs.rm(next, { force: true })
-    // Sync the file, because some of these files are on disk and must survive a power failure.
-    await fs.writeFile(next, data, { mode: 0o600, flag: 'wx', flush: true })
-    await fs.chown(next, uid, gid)
-    await fs.chmod(next, mode)
-    await fs.rename(next, path)
+    await replaceFile(path, next, async () => {
+      // Sync the file, because some of these files are on disk and must survive a power failure.
+      await fs.writeFile(next, data, { mode: 0o600, flag: 'wx', flush: true })
+      await fs.chown(next, uid, gid)
+      await fs.chmod(next, mode)
+    })
   },
 
   async open(dir) {

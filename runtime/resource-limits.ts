@@ -62,7 +62,7 @@ export const RESOURCE_LIMITS = {
   },
   data_checks: {
     limit: 32,
-    what: 'running checks for missing data',
+    what: 'running checks of data on nodes',
     per: 'leader',
     whenFull: 'waits',
   },

@@ -3,8 +3,8 @@ export class SharedCalls<T> {
   readonly #running = new Map<string, Promise<T>>()
 
   run(key: string, call: () => Promise<T>): Promise<T> {
-    const running = this.#running.get(key) ?? call().finally(() => this.#running.delete(key))
-    this.#running.set(key, running)
-    return running
+    return this.#running.getOrInsertComputed(key, () =>
+      call().finally(() => this.#running.delete(key)),
+    )
   }
 }

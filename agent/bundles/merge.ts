@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { equal } from '../../runtime/equal.ts'
 import type { FileFacts, PinnedFile } from '../../runtime/pinned-file.ts'
 import type { FileOwner } from '../../runtime/private-files.ts'
-import { parentKey } from '../../services/model/seed.ts'
+import { parentKey } from '../../services/project/seed.ts'
 import { openChild, type VolumeTree } from '../volumes/volume-tree.ts'
 
 export interface CopyEntry extends FileOwner {
@@ -62,7 +62,7 @@ export async function mergeCopy(
   base: CopyIndex,
   next: CopyIndex,
 ): Promise<readonly string[]> {
-  // A file that a container changed under 0.4 has no known base, so any other content conflicts.
+  // If a file's base is unknown, any other content conflicts.
   const paths = [...new Set([...base.keys(), ...next.keys()])]
     .filter(path => next.has(path) || base.get(path)?.content !== UNKNOWN)
     .filter(path => !equal(base.get(path), next.get(path)))

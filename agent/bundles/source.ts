@@ -1,6 +1,6 @@
 import { StatusError, ignoreCodes, messageOf } from '../../runtime/errors.ts'
-import { bundleKey, chunkHashes } from '../../services/model/bundle-transfer.ts'
-import type { BundleSource } from '../../services/model/bundle.ts'
+import { bundleKey, chunkHashes } from '../../services/project/bundle-transfer.ts'
+import type { BundleSource } from '../../services/project/bundle.ts'
 import type { BundleStore } from './store.ts'
 
 const RETRY_MS = 5_000

@@ -14,8 +14,8 @@ import {
   chunkHashes,
   parseBundleKey,
   requireValidIndex,
-} from '../../services/model/bundle-transfer.ts'
-import { BUNDLE_LIMITS, bundleHash as sha256 } from '../../services/model/bundle.ts'
+} from '../../services/project/bundle-transfer.ts'
+import { BUNDLE_LIMITS, bundleHash as sha256 } from '../../services/project/bundle.ts'
 
 const INDEX_FILE = /^([0-9a-f]{64})\.index$/
 const CONCURRENT_WRITES = 8

@@ -1,6 +1,6 @@
 // The unpacked bundles that containers on this node mount. Each has a directory with the files in
 // `content`, and an entry in `tasks` for each task that uses them, which survives agent restarts.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import pLimit from 'p-limit'
 import type { Task } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -8,7 +8,7 @@ import { abortable } from '../../runtime/abort.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { type Fs, ignoreErrors } from '../../runtime/fs.ts'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
-import { type BundleSource, bundlesOf } from '../../services/model/bundle.ts'
+import { type BundleSource, bundlesOf } from '../../services/project/bundle.ts'
 import type { FileAccess, IdOffset } from '../executor/files.ts'
 import { VolumeTree } from '../volumes/volume-tree.ts'
 import { addMountPoint, type BundleMountPoint, unpackBundle } from './unpack.ts'
@@ -58,7 +58,7 @@ export class UnpackedBundles {
     const { directory, fs } = this.#deps
     const idOffset = (await this.#deps.idOffset(request.usernsMode)) ?? { uid: 0, gid: 0 }
     const key = JSON.stringify([request, idOffset])
-    const dir = `${directory}/${createHash('sha256').update(key).digest('hex')}`
+    const dir = `${directory}/${hash('sha256', key)}`
     await this.#claims(() => fs.write(`${dir}/tasks/${taskId}`, ''))
     for (let other = this.#busy.get(dir); other; other = this.#busy.get(dir))
       await abortable(other, signal, () => new StatusError('Cancelled', 'the task was stopped'))
@@ -98,20 +98,16 @@ export class UnpackedBundles {
     signal: AbortSignal,
   ): Promise<boolean> {
     const { bundles, clock, finish, fs, pinDirectory } = this.#deps
-    const tree = new VolumeTree(await pinDirectory(dir))
-    try {
-      if (!(await tree.root.factsOf(CONTENT))) {
-        await fs.remove(`${dir}/${PARTIAL}`)
-        const target = { tree, name: PARTIAL, idOffset, nowMs: clock.now() }
-        await unpackBundle(bundles.read(request.stack, request.hash, signal), target, signal)
-        for (const point of request.mountPoints) await addMountPoint(target, point)
-        await finish(`${dir}/${PARTIAL}`)
-        await tree.root.rename(PARTIAL, tree.root, CONTENT)
-      }
-      return (await tree.root.factsOf(CONTENT))?.kind === 'file'
-    } finally {
-      await tree.close()
+    await using tree = new VolumeTree(await pinDirectory(dir))
+    if (!(await tree.root.factsOf(CONTENT))) {
+      await fs.remove(`${dir}/${PARTIAL}`)
+      const target = { tree, name: PARTIAL, idOffset, nowMs: clock.now() }
+      await unpackBundle(bundles.read(request.stack, request.hash, signal), target, signal)
+      for (const point of request.mountPoints) await addMountPoint(target, point)
+      await finish(`${dir}/${PARTIAL}`)
+      await tree.root.rename(PARTIAL, tree.root, CONTENT)
     }
+    return (await tree.root.factsOf(CONTENT))?.kind === 'file'
   }
 
   /** Renames the content first, so that an interrupted removal leaves nothing that looks whole. */

@@ -1,5 +1,6 @@
 // Records which of the engine's images Skein brought to this node. No other image is ever removed.
 import pLimit from 'p-limit'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
@@ -61,7 +62,7 @@ export class ImageLedger {
   async #load(): Promise<void> {
     const { fs, log, path } = this.#deps
     const parsed = await fs.read(path).then(
-      bytes => (bytes ? tryParseJson(new TextDecoder().decode(bytes)) : {}),
+      bytes => (bytes ? tryParseJson(decodeUtf8(bytes)) : {}),
       () => undefined,
     )
     if (parsed === undefined)

@@ -2,6 +2,7 @@
 // Most servers close their listening socket on a stop signal, which resets every connection that
 // has not been accepted yet.
 import { type Clock, sleep } from '../../runtime/clock.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 
 const POLL_INTERVAL_MS = 50
@@ -34,6 +35,6 @@ export async function countPendingConnections(fs: Fs, pid: number): Promise<numb
     ['tcp', 'tcp6'].map(name => fs.read(`/proc/${pid}/net/${name}`).catch(() => undefined)),
   )
   return tables
-    .flatMap(table => [...new TextDecoder().decode(table).matchAll(LISTENING)])
+    .flatMap(table => [...decodeUtf8(table).matchAll(LISTENING)])
     .reduce((sum, [, queue = '']) => sum + Number.parseInt(queue, 16), 0)
 }

@@ -1,6 +1,7 @@
 // Discovers the host's GPUs from their drivers' files, so that each GPU can be reserved for a
 // single task.
 import type { GenericResource } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { GPU_KIND } from '../../services/resource/demand.ts'
 
@@ -64,5 +65,5 @@ async function names(fs: Fs, directory: string): Promise<readonly string[]> {
 }
 
 async function read(fs: Fs, path: string): Promise<string> {
-  return new TextDecoder().decode(await fs.read(path).catch(() => undefined))
+  return decodeUtf8(await fs.read(path).catch(() => undefined))
 }

@@ -4,7 +4,7 @@
 import { posix } from 'node:path'
 import { type DirectoryEntry, type Mount, MountType } from '../../proto/index.ts'
 import type { FileOwner, PrivateFiles } from '../../runtime/private-files.ts'
-import { isBelow } from '../../services/model/carried-files.ts'
+import { isBelow } from '../../services/project/carried-files.ts'
 import type { TaskFile } from './task-file.ts'
 
 const IMPLIED_DIRECTORY: FileOwner = { uid: 0, gid: 0, mode: 0o755 }

@@ -1,6 +1,7 @@
 // Finds the architectures that the kernel can run through an emulator such as QEMU or Rosetta.
 // @see https://docs.kernel.org/admin-guide/binfmt-misc.html
 import type { Emulation } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 
 const DIRECTORY = '/proc/sys/fs/binfmt_misc'
@@ -23,7 +24,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
 /** @returns null if binfmt_misc is not mounted, because emulators may still be registered */
 export async function findEmulators(fs: Pick<Fs, 'list' | 'read'>): Promise<Emulation | null> {
   const read = async (name: string): Promise<string> =>
-    new TextDecoder().decode(await fs.read(`${DIRECTORY}/${name}`).catch(() => undefined))
+    decodeUtf8(await fs.read(`${DIRECTORY}/${name}`).catch(() => undefined))
   const status = await read('status')
   if (status === '') return null
   const names = status.startsWith('enabled') ? await fs.list(DIRECTORY).catch(() => []) : []

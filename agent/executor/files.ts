@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type { FileOwner, PrivateFiles } from '../../runtime/private-files.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Mount, SecretReference } from '../../proto/index.ts'
-import { isLiveFile } from '../../services/model/live-files.ts'
+import { isLiveFile } from '../../services/project/live-files.ts'
 import { isOnDisk, layOutFiles, writeDirectory } from './directories.ts'
 import type { TaskFile } from './task-file.ts'
 

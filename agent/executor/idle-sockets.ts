@@ -1,8 +1,8 @@
 // Determines from the kernel's socket tables whether a container is serving any client.
 import type { Task } from '../../proto/index.ts'
 import { KERNEL_FILE_MAX_BYTES, type KernelFiles } from '../../runtime/kernel-files.ts'
-import { publishedTcpPorts } from '../../services/model/listening.ts'
-import { isStandalone } from '../../services/model/task.ts'
+import { publishedTcpPorts } from '../../services/task/listening.ts'
+import { isStandalone } from '../../services/task/task.ts'
 import { connectionsOf } from '../usage/connections.ts'
 import { LOOPBACK } from './listeners.ts'
 

@@ -4,12 +4,8 @@
 import { type OpenSockets, type Task, TaskState } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
 import { namesText } from '../../services/format/counted.ts'
-import {
-  UNDECLARED_PORTS_MS,
-  isReachedOnlyByName,
-  surveyedUdpSockets,
-} from '../../services/model/listening.ts'
-import { isJobTask, isStandalone, observedState } from '../../services/model/task.ts'
+import { isReachedOnlyByName, surveyedUdpSockets } from '../../services/task/listening.ts'
+import { isJobTask, isStandalone, observedState } from '../../services/task/task.ts'
 import { type BoundSockets, readSockets } from './listeners.ts'
 import { FURTHER_PORTS_MS, type PortWatchDeps, QUIET_MS, startingPollMs } from './port-watch.ts'
 import type { Observation } from './types.ts'
@@ -94,8 +90,6 @@ export class SocketSurvey {
   #waitFor({ open, loopback }: BoundSockets, ageMs: number): Partial<Observation> | undefined {
     const { inherited, limitMs = 0 } = this.#task.portWait ?? {}
     if (!inherited || open.length >= inherited.names.length) return undefined
-    // Tasks that 0.5 created may demand more of undeclared ports.
-    if (!this.#published && ageMs >= UNDECLARED_PORTS_MS) return undefined
     const closed = inherited.names.filter(name => !open.includes(name))
     const local = closed.filter(name => loopback.includes(name))
     const isUnreachable = open.length === 0

@@ -209,10 +209,15 @@ export interface Executor {
   setAside(containerId: string): Promise<void>
   /**
    * Calls `listener` with the ID of a task whose container changed, or with undefined if changes
-   * may have been missed. Calls `onNode` when the result of `describe` may have changed. Returns a
-   * function that cancels the watch.
+   * may have been missed. Calls `onNode` when the result of `describe` may have changed, and
+   * `onDefaultBridge` when a container joins or leaves that bridge. Returns a function that cancels
+   * the watch.
    */
-  watch(listener: ChangeListener, onNode?: () => void): () => void
+  watch(
+    listener: ChangeListener,
+    onNode?: () => void,
+    onDefaultBridge?: (containerId: string) => void,
+  ): () => void
   /** Deletes the files of tasks that are not in `taskIds`. */
   cleanUp(taskIds: ReadonlySet<string>): Promise<void>
   /**

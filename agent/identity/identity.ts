@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { identityOf, type CertifiedRole } from '../../proto/certificate.ts'
 import type { ClientTrust } from '../../proto/tls.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 
@@ -163,5 +164,5 @@ const passphraseOf = (lock: Uint8Array): string => Buffer.from(lock).toString('b
 
 async function readText(fs: Fs, path: string): Promise<string | undefined> {
   const bytes = await fs.read(path)
-  return bytes && new TextDecoder().decode(bytes)
+  return bytes && decodeUtf8(bytes)
 }

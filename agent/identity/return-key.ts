@@ -3,6 +3,7 @@ import { X509Certificate, createPrivateKey } from 'node:crypto'
 import { join } from 'node:path'
 import { type CertificateIdentity, identityOf } from '../../proto/certificate.ts'
 import { type ReturnKey, delegateReturn } from '../../proto/former-node.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { type Identity, createKey } from './identity.ts'
 
@@ -35,9 +36,7 @@ export async function loadReturnKey(fs: Fs, dataDir: string): Promise<FormerNode
   const bytes = await fs.read(join(dataDir, FILE))
   if (!bytes) return undefined
   try {
-    const { keyPem, certificatePem, delegation } = JSON.parse(
-      new TextDecoder().decode(bytes),
-    ) as ReturnKey
+    const { keyPem, certificatePem, delegation } = JSON.parse(decodeUtf8(bytes)) as ReturnKey
     createPrivateKey(keyPem)
     const identity = identityOf(new X509Certificate(certificatePem))
     if (!identity || typeof delegation !== 'string') return undefined

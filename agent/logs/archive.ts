@@ -2,6 +2,7 @@
 // @see docs/design/logs.md
 import { buffer } from 'node:stream/consumers'
 import type { LogPurges } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
@@ -194,11 +195,11 @@ export class LogArchive {
     for (const name of await fs.list(directory)) {
       const path = `${directory}/${name}`
       if (name === DEADLINES) {
-        this.#deadlines.restore(new TextDecoder().decode(await fs.read(path)))
+        this.#deadlines.restore(decodeUtf8(await fs.read(path)))
         continue
       }
       if (name === EVICTIONS) {
-        const stored = tryParseJson(new TextDecoder().decode(await fs.read(path)))
+        const stored = tryParseJson(decodeUtf8(await fs.read(path)))
         for (const [key, ms] of Object.entries(asObject(stored)))
           this.#evictedMs.set(key, Number(ms))
         continue

@@ -32,11 +32,12 @@ export class RollingSegments {
 
   add(source: LogSource, line: ArchivedLine): void {
     const key = keyOf(source)
-    let segment = this.#open.get(key)
-    if (!segment) {
-      segment = { id: newId(this.#random), source, builder: new MemberBuilder(), members: [] }
-      this.#open.set(key, segment)
-    }
+    const segment = this.#open.getOrInsertComputed(key, () => ({
+      id: newId(this.#random),
+      source,
+      builder: new MemberBuilder(),
+      members: [],
+    }))
     this.pendingBytes -= segment.builder.pendingBytes
     segment.builder.add(line)
     this.pendingBytes += segment.builder.pendingBytes

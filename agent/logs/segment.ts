@@ -25,7 +25,7 @@ export interface SegmentLabel {
   readonly source: LogSource
   /** The task's name, which includes its slot, such as `web.2`. */
   readonly taskName?: string
-  /** When the task was created. Release 0.4 did not record it. */
+  /** When the task was created, if that is known. */
   readonly createdMs?: number
   /** True if the task failed and its predecessor had not. */
   readonly isFirstFailure?: boolean

@@ -3,7 +3,7 @@
 // @see docs/design/memory.md#kills
 import type { Task } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { WATCH_MS } from '../../services/model/working-revision.ts'
+import { WATCH_MS } from '../../services/release/working-revision.ts'
 import { SAMPLE_MS } from '../usage/time-series.ts'
 
 export interface ServiceMemory {

@@ -1,7 +1,7 @@
 // Ranks a node's tasks for the OOM killer. @see docs/design/memory.md
 import type { Task } from '../../proto/index.ts'
 import { OOM_SCORE_MAX } from '../../runtime/oom-killer.ts'
-import { writtenVolumes } from '../../services/model/task-shutdown.ts'
+import { writtenVolumes } from '../../services/task/shutdown.ts'
 
 /** Shares of the node's memory. */
 const DATA_ALLOWANCE = 0.2

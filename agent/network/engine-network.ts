@@ -7,7 +7,7 @@ import { isIpv6Text } from '../../services/net/ipv6.ts'
 import { statusOf } from '../volumes/engine-volumes.ts'
 import type { NetworkPlan } from './plan/plan.ts'
 import { occupiedSubnets, type SubnetPlan } from './plan/subnets.ts'
-import { NETWORK_ID_LABEL } from '../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../services/net/label.ts'
 
 // Manages the Docker Engine network for an overlay, which is a plain bridge network on top of the
 // agent's bridge. Its IP range contains only the gateway, so addresses are always assigned by the

@@ -1,3 +1,4 @@
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { contains, parseCidr, tryIpToNumber } from '../../services/net/ip.ts'
 import type { NetworkPlan } from './plan/plan.ts'
@@ -33,7 +34,7 @@ export class IngressRecord {
   }
 
   async #read(): Promise<string> {
-    this.#ids ??= new TextDecoder().decode(await this.#fs.read(this.#path).catch(() => undefined))
+    this.#ids ??= decodeUtf8(await this.#fs.read(this.#path).catch(() => undefined))
     return this.#ids
   }
 }

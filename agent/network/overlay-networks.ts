@@ -29,6 +29,7 @@ import { newlyStranded, type SendSyn, StrandedConnections } from './paths/strand
 import { UdpFlows } from './paths/udp-flows.ts'
 import { gatewayOf, type NetworkPlan } from './plan/plan.ts'
 import { Repairs } from './repairs.ts'
+import { requireSealedTask } from './sealed/seals.ts'
 import { movedAddresses } from '../tables/changes.ts'
 import { subnetOf, type SubnetPlan } from './plan/subnets.ts'
 import {
@@ -39,7 +40,7 @@ import {
   NO_NETWORKING,
 } from './types.ts'
 import { meshMembers } from '../../services/net/ingress.ts'
-import { NETWORK_ID_LABEL } from '../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../services/net/label.ts'
 import { LastingProblems, type NetworkProblem } from './lasting-problems.ts'
 
 const DEBOUNCE_MS = 10
@@ -384,6 +385,10 @@ export class OverlayNetworks implements NodeNetworks {
   }
 
   #networking(task: Task, ready: readonly ResolvedAttachment[], host: ResolvConf): TaskNetworking {
+    requireSealedTask(
+      task,
+      ready.map(({ plan }) => plan),
+    )
     // The ingress network comes first, because the first network provides the container's default
     // route.
     const ordered = ready.toSorted((a, b) => Number(!a.plan.ingress) - Number(!b.plan.ingress))

@@ -35,10 +35,11 @@ import { occupiedSubnets } from './plan/subnets.ts'
 import { holdPorts, type PortHolder } from './ports/hold.ts'
 import type { CommandOutputCache } from './readings.ts'
 import type { Repairs } from './repairs.ts'
+import { NetworkSeals } from './sealed/seals.ts'
 import type { NetworkState, RunningContainer } from './types.ts'
 import { usablePlan, type UsablePlanDeps } from './usable-plan.ts'
 import { WIREGUARD_DEVICE } from './wireguard/config.ts'
-import { ensureTunnel } from './wireguard/seal.ts'
+import { ensureTunnel } from './wireguard/setup.ts'
 import { stepsInEffect } from './wireguard/steps.ts'
 import type { Tunnel } from './wireguard/tunnel.ts'
 
@@ -95,6 +96,7 @@ export class NetworkPass {
   readonly #deps: PassDeps
   readonly #routes: ContainerRoutes
   readonly #mtus: ContainerMtus
+  readonly #seals: NetworkSeals
   readonly #engine: DeferringEngine
   /** The engine's network names after the last pass, which are used while the engine is busy. */
   #engineNames: EnsuredNetworks['names'] = new Map()
@@ -124,6 +126,7 @@ export class NetworkPass {
     this.#deps = { ...deps, engine: this.#engine }
     this.#routes = new ContainerRoutes(this.#deps)
     this.#mtus = new ContainerMtus(this.#deps)
+    this.#seals = new NetworkSeals(deps.commands)
   }
 
   /** @throws StatusError when the kernel cannot be read at all */
@@ -185,15 +188,16 @@ export class NetworkPass {
     const wanted = programmedOf(plan, held)
     const isDrift = equal(wanted, this.#programmed())
     const tunnel = await ensureTunnel(this.#deps, state, plan, devices, isDrift)
-    const { unsealed, isCalling } = tunnel
+    const { disconnected, isCalling } = tunnel
 
     // Running tasks keep their DNS server and local traffic while the tunnel cannot be created.
-    const lacksTunnel = unsealed.size > 0 && devices.links.get(WIREGUARD_DEVICE)?.up !== true
+    const lacksTunnel = disconnected.size > 0 && devices.links.get(WIREGUARD_DEVICE)?.up !== true
     const possible = lacksTunnel ? withoutTunnel(plan).networks : networks
     const kernel = await this.#timed('fdb', () =>
       convergeKernel(this.#deps, possible, devices, held, isDrift),
     )
     metrics.observeKernel(networks, kernel.state)
+    const sealing = this.#seals.apply(networks)
     const filtering = this.#timed('firewall', async () => {
       const done = await firewall.apply(nftTables(plan, held.size > 0))
       return { ...done, ok: done.problems.length === 0 }
@@ -211,12 +215,13 @@ export class NetworkPass {
       return { ...done, ok: done.failures.size === 0 && listed.problem === undefined }
     })
     // If one fails, the other must not overlap the next pass.
-    await Promise.allSettled([filtering, ensuring])
-    const [filter, ensured] = await Promise.all([filtering, ensuring])
+    await Promise.allSettled([filtering, ensuring, sealing])
+    const [filter, ensured, seals] = await Promise.all([filtering, ensuring, sealing])
     this.#filterRevision += filter.changed.length
     if (isDrift) {
       metrics.repaired('engine', ensured.made)
-      metrics.repaired('firewall', filter.changed.length)
+      metrics.repaired('firewall', filter.changed.length + seals.changed.length)
+      this.#deps.repairs.note(seals.changed)
       for (const { id } of networks) this.#deps.repairs.note(filter.changed.map(() => id))
     }
 
@@ -238,7 +243,12 @@ export class NetworkPass {
     })
 
     await this.#deps.ingressRecord.save(programmed)
-    const failed = new Map([...kernel.failed, ...ensured.failures, ...unsealed])
+    const failed = new Map([
+      ...seals.failed,
+      ...kernel.failed,
+      ...ensured.failures,
+      ...disconnected,
+    ])
     const { isBusy } = this.#engine
     if (!isBusy || listed.problem === undefined) this.#engineNames = ensured.names
     if (!isBusy && listed.problem !== undefined) problems.push(listed.problem)
@@ -251,7 +261,7 @@ export class NetworkPass {
           network.id,
           new StatusError('Unavailable', `network ${network.name}: ${listed.problem}`),
         )
-    problems.push(...kernel.problems, ...filter.problems, ...names.failed)
+    problems.push(...kernel.problems, ...filter.problems, ...seals.problems, ...names.failed)
     this.#programmed = () => (kernel.ok ? wanted : undefined)
     const isClean = kernel.ok && filter.ok && names.ok && !isBusy && problems.length === 0
     const hasOwn = [...kernel.state.links.keys()].some(
@@ -261,7 +271,8 @@ export class NetworkPass {
     const ready = new Map<string, ReadyNetwork>()
     for (const network of programmed) {
       const engineNetworks = this.#engineNames.get(network.id)
-      if (engineNetworks !== undefined && !unsealed.has(network.id))
+      const isUsable = !disconnected.has(network.id) && !seals.failed.has(network.id)
+      if (engineNetworks !== undefined && isUsable)
         ready.set(network.id, { plan: network, engineNetworks })
     }
     const result = {
@@ -270,7 +281,7 @@ export class NetworkPass {
       failed,
       problems,
       portProblems: kept,
-      programmed: kernel.ok && filter.ok && unsealed.size === 0,
+      programmed: kernel.ok && filter.ok && disconnected.size === 0,
       tunnelProblem: tunnel.problem,
       encryptionSteps: stepsInEffect(
         state,
@@ -287,7 +298,7 @@ export class NetworkPass {
       filterRevision: this.#filterRevision,
       retry:
         !(kernel.ok && filter.ok && ensured.ok && names.ok) ||
-        unsealed.size > 0 ||
+        disconnected.size > 0 ||
         mtuProblems.size > 0 ||
         isCalling ||
         isBusy ||

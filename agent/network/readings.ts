@@ -120,6 +120,7 @@ function isReading(argv: readonly string[]): boolean {
   if (tool === 'sysctl') return option === '-e'
   if (tool === 'nft') return option === '-s'
   if (tool === 'iptables') return argv.includes('-S')
+  if (tool === 'tc') return argv.includes('show')
   return tool === 'wg' && option === 'show'
 }
 
@@ -128,6 +129,8 @@ function subjectOf(argv: readonly string[], input = argv.join(' ')): KernelSubje
   const [tool] = argv
   if (tool === 'nft') return 'nftables'
   if (tool === 'iptables') return 'iptables'
+  // The stamp covers the loss of a filter with its device. A full pass finds other changes.
+  if (tool === 'tc') return 'devices'
   if (tool !== 'ip' && tool !== 'bridge') return undefined
   return /\b(neigh|fdb)\b/.test(input) ? 'neighbours' : 'devices'
 }

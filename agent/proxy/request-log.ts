@@ -65,8 +65,9 @@ export class RequestLog {
   /** Whether a previous agent has stored the origin's requests up to this time. */
   async has(origin: RequestOrigin, timeUs: number): Promise<boolean> {
     const key = `${origin.stack} ${origin.routeId}`
-    const lastUs = this.#inheritedUs.get(key) ?? this.#lastStoredUs(origin).catch(() => 0)
-    this.#inheritedUs.set(key, lastUs)
+    const lastUs = this.#inheritedUs.getOrInsertComputed(key, () =>
+      this.#lastStoredUs(origin).catch(() => 0),
+    )
     return timeUs <= (await lastUs)
   }
 

@@ -4,7 +4,7 @@ import { type AccessLogQuery, type StreamRequest, v1 } from '../../proto/index.t
 import { type Clock, sleep } from '../../runtime/clock.ts'
 import { memoized } from '../../runtime/collections.ts'
 import { cutoffMs } from '../../services/logs/cutoffs.ts'
-import { ALL_STACKS, matches } from '../../services/model/permissions.ts'
+import { ALL_STACKS, matches } from '../../services/permissions/permissions.ts'
 import { requestFilter } from '../../services/routes/request-filter.ts'
 import { parseRequestLine, timeUsOf } from '../../services/routes/requests.ts'
 import type { LogArchive } from '../logs/archive.ts'

@@ -79,9 +79,7 @@ function isRegular({ state }: EndpointEntry): boolean {
 
 function withState(row: EndpointEntry, state: EndpointState): EndpointEntry {
   if (row.state === state) return row
-  const toggled = toggledRows.get(row) ?? { ...row, state }
-  toggledRows.set(row, toggled)
-  return toggled
+  return toggledRows.getOrInsertComputed(row, () => ({ ...row, state }))
 }
 
 interface EffectiveTable {

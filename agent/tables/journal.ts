@@ -3,6 +3,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
 import { applyEndpointEdits, endpointOf, forEachChange } from '../../services/net/endpoint-list.ts'
 import { isOffered } from '../reachability/effective.ts'
+import { withSortedRows } from '../upgrade/saved-networks.ts'
 import { type AgentEndpointTables, NO_TABLES, storedOf, tablesOf } from './tables.ts'
 import type { Storage, StoredTableChanges } from '../storage.ts'
 
@@ -72,7 +73,7 @@ export class TableJournal {
     const { withdrawn, offered } = await storage.loadTableChanges()
     this.#withdrawn = new Set(withdrawn)
     this.#offered = new Map(offered.map(change => [keyOf(change), change]))
-    const { networks, peers } = await storage.loadNetworks()
+    const { networks, peers } = withSortedRows(await storage.loadNetworks())
     this.#tables = tablesOf({
       networks: networks.map(table => withOffered(without(table, this.#withdrawn), offered)),
       peers,

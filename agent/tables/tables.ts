@@ -5,7 +5,6 @@ import { equal } from '../../runtime/equal.ts'
 import {
   type EndpointEdit,
   type Endpoints,
-  byTaskId,
   applyEndpointEdits,
 } from '../../services/net/endpoint-list.ts'
 import { patched } from '../../services/net/table-patch.ts'
@@ -55,7 +54,7 @@ function resumed({ networks }: AgentEndpointTables, assignments: Assignments): A
 
 function changed(before: AgentEndpointTables, assignments: Assignments): AgentEndpointTables {
   const networks = new Map(before.networks)
-  for (const table of assignments.networks) networks.set(table.networkId, inOrder(table))
+  for (const table of assignments.networks) networks.set(table.networkId, table)
   for (const id of assignments.removedNetworks) networks.delete(id)
   for (const frame of assignments.frames) {
     const endpoints = networks.get(frame.networkId)?.endpoints ?? []
@@ -84,21 +83,9 @@ function peersAfter(
   return peers
 }
 
-/**
- * Sorts a table's rows by task ID. Managers send sorted rows, but earlier releases saved added rows
- * at the end.
- */
-function inOrder(table: NetworkTable): NetworkTable {
-  const { endpoints } = table
-  const isSorted = endpoints.every(
-    (row, at) => at === 0 || byTaskId(endpoints[at - 1] ?? row, row) < 0,
-  )
-  return isSorted ? table : { ...table, endpoints: endpoints.toSorted(byTaskId) }
-}
-
 export function tablesOf(stored: StoredNetworks): AgentEndpointTables {
   return {
-    networks: new Map(stored.networks.map(table => [table.networkId, inOrder(table)])),
+    networks: new Map(stored.networks.map(table => [table.networkId, table])),
     peers: new Map(stored.peers.map(peer => [peer.nodeId, peer])),
   }
 }

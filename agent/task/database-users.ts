@@ -1,9 +1,9 @@
 // Finds the tasks on a node that compete with a hook or a one-off command for a database's files.
 import { type Mount, type Node, type Task, TaskState } from '../../proto/index.ts'
-import { withUnboundMounts } from '../../services/model/bound-volume.ts'
-import { isCommand } from '../../services/model/commands.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
-import { expandTask } from '../../services/template/expand.ts'
+import { withUnboundMounts } from '../../services/data/bound-volume.ts'
+import { claimsOf } from '../../services/data/task-claims.ts'
+import { isCommand } from '../../services/task/commands.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
 import type { TaskManager } from './task-manager.ts'
 
 type NodeTask = Pick<TaskManager, 'task' | 'seen' | 'heldLocations'>
@@ -51,16 +51,11 @@ function writtenLocations(
   node: Node,
   anonymousVolumes = task.storage?.inheritedVolumes,
 ): readonly string[] {
-  const written = mountsOn(task, node).filter(({ readOnly, source }) => !readOnly && source !== '')
-  return [...Object.values(anonymousVolumes ?? {}), ...written.map(locationOf)]
-}
-
-/** Returns a task's mounts as the engine of a node gets them. */
-function mountsOn(task: Task, node: Node): readonly Mount[] {
-  try {
-    return expandTask(withUnboundMounts(task), node).container?.mounts ?? []
-  } catch {
-    // A task whose templates cannot be expanded never runs.
-    return []
-  }
+  // Only services compete with a command. The locations are those that the engine mounts.
+  const claims = task.engine ? [] : claimsOf(withUnboundMounts(task), node)
+  const written = claims.filter(({ kind, writes }) => writes && kind !== 'anonymous')
+  return [
+    ...Object.values(anonymousVolumes ?? {}),
+    ...written.map(({ mount }) => locationOf(mount)),
+  ]
 }

@@ -1,6 +1,6 @@
 import { type Task, TaskState } from '../../proto/index.ts'
-import { FENCE_GRACE_MS, wasFenced } from '../../services/model/fencing.ts'
-import { isStandalone, isTerminal, observedState } from '../../services/model/task.ts'
+import { FENCE_GRACE_MS, wasFenced } from '../../services/data/fencing.ts'
+import { isStandalone, isTerminal, observedState } from '../../services/task/task.ts'
 import type { Controller, Observation } from '../executor/types.ts'
 import type { NewStatus } from './step.ts'
 

@@ -1,7 +1,7 @@
 // A service task that is newer than a restored backup must stop, because the managers give its
 // addresses, ports and data to others. Nobody asked for its removal, so its container is kept.
 import { type Node, type NodeDescription, type Task, TaskState } from '../../proto/index.ts'
-import { isDesired, isServing, isStandalone, observedState } from '../../services/model/task.ts'
+import { isDesired, isServing, isStandalone, observedState } from '../../services/task/task.ts'
 import type { ContainerSummary } from '../executor/types.ts'
 
 const REPORTED_MAX = 20

@@ -6,10 +6,10 @@ import {
   isDesired,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
-import { writtenSources } from '../../services/template/written.ts'
+} from '../../services/task/task.ts'
+import { writtenSources } from '../../services/data/selections.ts'
 import type { TaskManager } from './task-manager.ts'
-import { isSystemPath } from '../../services/model/host-path.ts'
+import { isSystemPath } from '../../services/data/host-path.ts'
 
 /**
  * Returns a description of a stopping task that is still writing to one of `task`'s volumes, or an

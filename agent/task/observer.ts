@@ -100,6 +100,7 @@ export function isReported(
     reported?.hasUnwrittenVolumes === container?.hasUnwrittenVolumes &&
     equal(reported?.crashLoop, container?.crashLoop) &&
     equal(reported?.networkIds, container?.networkIds) &&
+    reported?.onDefaultBridge === container?.onDefaultBridge &&
     equal(reported?.listeners, container?.listeners) &&
     equal(reported?.sockets, container?.sockets) &&
     equal(reported?.macs, container?.macs) &&

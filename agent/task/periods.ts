@@ -1,7 +1,7 @@
 import { type Leaving, Monitoring, type Task, TaskState } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { isMonitored } from '../../services/model/monitor.ts'
-import { DRAIN_WAIT_MS } from '../../services/model/task-shutdown.ts'
+import { isMonitored } from '../../services/release/monitor.ts'
+import { DRAIN_WAIT_MS } from '../../services/task/shutdown.ts'
 import type { TaskManagerDeps } from './deps.ts'
 
 /** Minimum interval between inspections of a new task's container. */

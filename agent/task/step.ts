@@ -3,7 +3,7 @@
 // path leads to a terminal state.
 import { type ContainerStatus, type Port, TaskState } from '../../proto/index.ts'
 import { hasCode, type StatusError, type Reason } from '../../runtime/errors.ts'
-import { isTerminal } from '../../services/model/task.ts'
+import { isTerminal } from '../../services/task/task.ts'
 import type { Observation } from '../executor/types.ts'
 
 /** Maximum number of attempts for an action that fails with a transient error. */

@@ -1,7 +1,7 @@
 import { type AnonymousVolumes, RestartCondition, type Task, TaskState } from '../../proto/index.ts'
 import type { Observation } from '../executor/types.ts'
-import { isStepTask } from '../../services/model/pre-start.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
+import { isStepTask } from '../../services/release/pre-start.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
 
 /**
  * Returns the anonymous volumes that outlive the task. Returns null if the task does not keep its
@@ -16,15 +16,17 @@ function keptNames(task: Task, seen: Observation): AnonymousVolumes['names'] | u
   const { status, storage, engine } = task
   if (status?.anonymousVolumes) return status.anonymousVolumes.names
   if (engine) return seen.anonymousVolumes
-  if (task.keepsOutput && isRetried(task, seen)) return undefined
+  if (task.keepsOutput && isRetriedWithoutLimit(task, seen)) return undefined
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
   const isKept = storage?.keepsVolumes || seen.hasVolumeData
   return isKept && hasStarted ? (seen.anonymousVolumes ?? {}) : undefined
 }
 
-/** Whether a job's task has failed, and another follows. Such attempts may go on without end. */
-function isRetried(task: Task, { exitCode }: Observation): boolean {
-  if (exitCode === 0 || task.spec?.restart?.condition === RestartCondition.NONE) return false
+/** Whether a job's task has failed, and further attempts may follow without end. */
+function isRetriedWithoutLimit(task: Task, { exitCode }: Observation): boolean {
+  const { condition, maxAttempts } = task.spec?.restart ?? {}
+  if (exitCode === 0 || condition === RestartCondition.NONE) return false
+  if (maxAttempts || task.isMigration) return false
   return task.desiredState <= TaskState.COMPLETE || observedState(task) === TaskState.FAILED
 }
 

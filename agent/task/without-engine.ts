@@ -1,7 +1,7 @@
 // Decides what the agent can report about a task while the engine does not respond. A container
 // that is still running is left alone.
 import { type ContainerStatus, type Task, TaskState } from '../../proto/index.ts'
-import { hasExclusiveVolume } from '../../services/model/fencing.ts'
+import { hasExclusiveVolume } from '../../services/data/fencing.ts'
 import {
   hasProcess,
   diedWithoutEngine,
@@ -11,7 +11,7 @@ import {
   isTerminal,
   observedState,
   isJobTask,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import type { Executor, Observation } from '../executor/types.ts'
 import type { NewStatus } from './step.ts'
 import type { TaskManager } from './task-manager.ts'

@@ -1,6 +1,7 @@
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { MISSING_PROGRAM } from '../../runtime/shell-script.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import {
   type CommandResult,
   type Commands,
@@ -56,10 +57,10 @@ export class ShellCommands implements Commands {
     if (job || (input !== undefined && input.length > INPUT_MAX))
       return this.#commands.run(argv, input, timeoutMs, job)
     const shell = this.#idle.pop() ?? new PersistentProcess(['sh'])
-    const command = argv.map(quoted).join(' ')
+    const command = argv.map(shellQuote).join(' ')
     // The input may contain secrets. printf is a shell builtin, so its arguments do not appear in
     // the process list or in any file.
-    const line = input ? `printf %s ${quoted(input)} | ${command}` : `${command} </dev/null`
+    const line = input ? `printf %s ${shellQuote(input)} | ${command}` : `${command} </dev/null`
     const text = `${line}; c=$?; printf '${MARK}%d\\n' $c; printf '${MARK}%d\\n' $c >&2\n`
     const result = await shell.request(text, resultOf, this.#clock, timeoutMs)
     if (this.#idle.length < IDLE_MAX) this.#idle.push(shell)
@@ -95,8 +96,4 @@ function ended(
   const at = all.lastIndexOf(MARK)
   if (at < 0) return undefined
   return { text: all.toString('utf8', 0, at), code: Number(all.toString('utf8', at + 1)) }
-}
-
-function quoted(word: string): string {
-  return `'${word.replaceAll("'", `'\\''`)}'`
 }

@@ -9,6 +9,7 @@ import type { Barrier } from './barrier.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import { captureVolumes } from './capture/capture.ts'
 import { forEach, type OpenedVolume, type CaptureSource } from './capture/source.ts'
+import { requireLocalVolume } from './engine-volumes.ts'
 import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
 import { historyTags, SET_TAG, withDataIds } from './restic/history.ts'
@@ -22,7 +23,7 @@ import {
 } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
 import type { SuspensionDeps } from './suspension.ts'
-import { requireLocalVolume, type TransferDeps } from './transfer.ts'
+import { type TransferDeps } from './transfer.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files

@@ -1,12 +1,12 @@
 // Presents host paths as volumes for the duration of one move or backup. Their contents are
 // never changed, but a backup updates the access time of changed files (see restic/read.ts).
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { basename } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
+import { LONG_MS, QUICK_MS, runTool } from '../tools/run-tool.ts'
 import type { BackupDeps } from './backup.ts'
 import type { EngineVolumes, LocalEngineVolume } from './engine-volumes.ts'
-import { LONG_MS, QUICK_MS, runTool } from './workspace.ts'
 
 /**
  * Copies the file $1 to $2/data/$3. It is flushed first, because writes to a memory-mapped file
@@ -39,7 +39,7 @@ export async function withDirectories<Deps extends BackupDeps, T>(
     const path = (await runTool(commands, QUICK_MS, ['realpath', '--', located])).slice(0, -1)
     const volume = { name, driver: 'local', path, labels: {}, options: {}, isHostPath: true }
     if (kind === 'directory') return volume
-    const suffix = createHash('sha256').update(purpose).digest('hex').slice(0, 8)
+    const suffix = hash('sha256', purpose).slice(0, 8)
     const staging = `${deps.stateDir}/staged-files/${name}-${suffix}`
     staged.add(staging)
     const refresh = async (): Promise<void> => {

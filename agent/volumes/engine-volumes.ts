@@ -2,7 +2,7 @@ import { posix } from 'node:path'
 import type Dockerode from 'dockerode'
 import { StatusError } from '../../runtime/errors.ts'
 import { tryParseJson } from '../../runtime/json.ts'
-import { isMountOf } from '../../services/model/host-path.ts'
+import { isMountOf } from '../../services/data/host-path.ts'
 import type { MountBody } from '../executor/docker/body.ts'
 import { SERVICE_ID, SERVICE_NAME, SUBPATHS, ONE_OFF } from '../executor/docker/labels.ts'
 import { watchMounts } from './mount-events.ts'
@@ -75,6 +75,46 @@ export interface EngineVolumes {
   stop(containerId: string): Promise<void>
   /** Starts a stopped container. Does nothing if the container is running or has been removed. */
   start(containerId: string): Promise<void>
+}
+
+/**
+ * Returns the volume. Throws if its data is outside the engine's data directory, such as on a
+ * separately mounted device.
+ */
+export async function requireLocalVolume(
+  volumes: EngineVolumes,
+  name: string,
+): Promise<LocalEngineVolume> {
+  const volume = await volumes.inspect(name)
+  if (!volume)
+    throw new StatusError(
+      'NotFound',
+      `volume ${name} does not exist in the Docker Engine on this node`,
+    )
+  const { driver, options } = volume
+  if (driver !== 'local')
+    throw new StatusError(
+      'FailedPrecondition',
+      `volume ${name} uses the ${driver} driver, which manages its own storage; only the "local" driver is supported`,
+    )
+  if ('device' in options || 'type' in options)
+    throw new StatusError(
+      'FailedPrecondition',
+      `volume ${name} is a mount of a device, share or directory; only volumes stored in the Docker Engine's data directory can be moved, restored or seeded`,
+    )
+  return volume
+}
+
+/**
+ * @throws StatusError FailedPrecondition if running containers are using the volume; the message
+ * lists them
+ */
+export async function requireUnused(volumes: EngineVolumes, name: string): Promise<void> {
+  const users = await volumes.running(name)
+  if (users.length === 0) return
+  const names = users.slice(0, 5).map(user => user.name)
+  const message = `volume ${name} is in use by ${names.join(', ')}`
+  throw new StatusError('FailedPrecondition', message)
 }
 
 const NOT_MODIFIED = 304

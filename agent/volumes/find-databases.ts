@@ -1,7 +1,7 @@
-// Searches a directory for the files of the databases that services/model/databases.ts lists.
+// Searches a directory for the files of the databases that services/data/databases.ts lists.
 import type { HostPaths } from '../../runtime/host-paths.ts'
 import type { PinDirectory, PinnedFile } from '../../runtime/pinned-file.ts'
-import { DATABASE_ENTRIES, WHOLE_DATA } from '../../services/model/databases.ts'
+import { DATABASE_ENTRIES, WHOLE_DATA } from '../../services/data/databases.ts'
 
 export interface DatabaseSearchDeps {
   readonly hostPaths: Pick<HostPaths, 'locate'>
@@ -55,14 +55,10 @@ export async function reportDatabases(
 ): Promise<string | undefined> {
   const path = source.startsWith('/') ? source : (await volumes.inspect(source))?.path
   if (!path) return undefined
-  const root = await pinDirectory(await hostPaths.locate(path))
-  try {
-    const found = await findDatabases(root)
-    if (await isOnlyDatabase(root, found)) return WHOLE_DATA
-    return found.toSorted().slice(0, REPORTED_MAX).join('\n') || undefined
-  } finally {
-    await root.close()
-  }
+  await using root = await pinDirectory(await hostPaths.locate(path))
+  const found = await findDatabases(root)
+  if (await isOnlyDatabase(root, found)) return WHOLE_DATA
+  return found.toSorted().slice(0, REPORTED_MAX).join('\n') || undefined
 }
 
 /** Whether a directory is a database or only its parent, as when PGDATA is below the mount point. */

@@ -2,8 +2,8 @@
 // have room for both, files are overwritten in place instead.
 import { shellCommand } from '../../runtime/shell-script.ts'
 import type { Commands } from '../tools/commands.ts'
+import { runTool, LONG_MS } from '../tools/run-tool.ts'
 import { diskOf, diskSpace, type SpaceDeps } from './space.ts'
-import { runTool, LONG_MS } from './workspace.ts'
 
 /**
  * Script that reads file names relative to $1, escaped as for printf's %b, and removes all hard

@@ -4,6 +4,7 @@
 import { basename, dirname } from 'node:path'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
+import { LONG_MS, runTool } from '../tools/run-tool.ts'
 import {
   type Changes,
   changesOf,
@@ -18,7 +19,6 @@ import { type CopyPass, copyError, type LocalCopyDeps, runScript } from './local
 import { PRESERVE_FLAGS } from './rsync.ts'
 import { allFinished } from './suspension.ts'
 import { VolumeTree } from './volume-tree.ts'
-import { LONG_MS, runTool } from './workspace.ts'
 
 /** The number of tools that the last pass runs concurrently. */
 const WORKERS = 3
@@ -172,25 +172,21 @@ export class LocalCopy {
 
   /** Removes the outdated entries, which makes room for their successors, and adds directories. */
   async #arrange(pass: CopyPass, changes: Changes, stamps: Map<string, string>): Promise<void> {
-    const tree = new VolumeTree(await this.#deps.pinDirectory(this.#destination))
-    try {
-      for (const path of changes.remove) {
-        pass.signal.throwIfAborted()
-        const parent = await tree.parentOf(path)
-        if (parent.kind === 'found' && !(await parent.directory.unlink(parent.name)))
-          await parent.directory.removeDirectory(parent.name)
-        stamps.delete(path)
-      }
-      await tree.reset()
-      for (const entry of changes.directories) {
-        pass.signal.throwIfAborted()
-        const parent = await tree.parentOf(entry.path)
-        if (parent.kind !== 'found') continue
-        await parent.directory.makeDirectory(parent.name, 0o700)
-        stamps.set(entry.path, stampOf(entry))
-      }
-    } finally {
-      await tree.close()
+    await using tree = new VolumeTree(await this.#deps.pinDirectory(this.#destination))
+    for (const path of changes.remove) {
+      pass.signal.throwIfAborted()
+      const parent = await tree.parentOf(path)
+      if (parent.kind === 'found' && !(await parent.directory.unlink(parent.name)))
+        await parent.directory.removeDirectory(parent.name)
+      stamps.delete(path)
+    }
+    await tree.reset()
+    for (const entry of changes.directories) {
+      pass.signal.throwIfAborted()
+      const parent = await tree.parentOf(entry.path)
+      if (parent.kind !== 'found') continue
+      await parent.directory.makeDirectory(parent.name, 0o700)
+      stamps.set(entry.path, stampOf(entry))
     }
   }
 

@@ -4,6 +4,7 @@
 import { posix } from 'node:path'
 import pLimit from 'p-limit'
 import type { CheckData, DataMark } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import type { HostFiles } from '../../runtime/host-files.ts'
@@ -15,9 +16,9 @@ import {
   EXACT_PREFIX,
   isDiskMark,
   isExactMark,
-} from '../../services/model/missing-data.ts'
+} from '../../services/data/missing-data.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
-import { isWithin } from '../../services/model/host-path.ts'
+import { isWithin } from '../../services/data/host-path.ts'
 
 export interface DataMarkDeps {
   readonly volumes: {
@@ -157,5 +158,5 @@ export async function markVolume(
 }
 
 async function readMark({ fs }: DataMarkDeps, dataPath: string): Promise<string> {
-  return new TextDecoder().decode(await fs.read(markPath(dataPath)))
+  return decodeUtf8(await fs.read(markPath(dataPath)))
 }

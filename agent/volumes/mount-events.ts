@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream'
 import type Dockerode from 'dockerode'
-import { isMountOf } from '../../services/model/host-path.ts'
+import { isMountOf } from '../../services/data/host-path.ts'
 import { readJsonLines } from '../executor/docker/json-lines.ts'
 
 interface MountEvent {

@@ -1,8 +1,9 @@
 // Records on the node that a volume's data has left it. A move never changes the user's directory,
 // so managers that return to older state would otherwise take its files for the current data.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { posix } from 'node:path'
 import type { CheckData, DataMark, MovedData } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import type { Random } from '../../runtime/random.ts'
 import { checkData, type DataMarkDeps, isMarked, missingDataError, requireData } from './marks.ts'
@@ -81,11 +82,11 @@ async function readMoved(
   source: string,
 ): Promise<MovedData | undefined> {
   const bytes = await deps.fs.read(recordPath(deps, volume, source))
-  return bytes && (JSON.parse(new TextDecoder().decode(bytes)) as MovedData)
+  return bytes && (JSON.parse(decodeUtf8(bytes)) as MovedData)
 }
 
 /** The record is outside the agent's directory, which is removed when the node leaves. */
 function recordPath({ stateDir }: MovedDataDeps, volume: string, source: string): string {
-  const key = createHash('sha256').update(`${volume} ${source}`).digest('hex')
+  const key = hash('sha256', `${volume} ${source}`)
   return posix.join(stateDir, '../moved-data', key)
 }

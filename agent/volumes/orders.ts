@@ -14,8 +14,8 @@ import {
 import { onAbort } from '../../runtime/abort.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { CLUSTER_REPOSITORY } from '../../services/model/backup-repository.ts'
-import { isCopyName } from '../../services/model/checkpoint.ts'
+import { CLUSTER_REPOSITORY } from '../../services/backup/repository.ts'
+import { isCopyName } from '../../services/data/checkpoint.ts'
 import { type AgentFrameStream, reply } from '../reply.ts'
 import { backupVolumes, listBackups } from './backup.ts'
 import { type Barrier, barrierOn } from './barrier.ts'
@@ -151,9 +151,10 @@ export class VolumeOrders {
     return databases === undefined ? found : { ...found, databases }
   }
 
-  /** A seed request cancels no earlier work, except that a rollback interrupts a backup. */
+  /** A write cancels only the work that yields, except that a rollback interrupts a backup. */
   async #seed(volume: string, order: SeedOrder): Promise<SeedReport> {
     if (order.kind === 'revert') this.#rollbacks.claim(volume)
+    if (isSeedWrite(order) && this.#work.has(volume)) await this.#work.cancelYielding(volume)
     const report = await this.#seeder.serve(volume, order, () => {
       if (isSeedWrite(order) && this.#work.has(volume))
         throw new StatusError('Unavailable', `volume ${volume} is being backed up, copied or moved`)
@@ -168,6 +169,9 @@ export class VolumeOrders {
     work: () => Promise<void>,
   ): Promise<void> {
     const volumes = volumesOf(order)
+    const yields = order.checkpoint?.yields === true
+    if (yields && volumes.some(volume => this.#seeder.isWriting(volume)))
+      throw new StatusError('Unavailable', 'a deploy is copying files into the data')
     const seeds = Promise.all(volumes.map(volume => this.#seeder.interrupt(volume)))
     const start = async (): Promise<void> => {
       await seeds
@@ -175,7 +179,11 @@ export class VolumeOrders {
         throw new StatusError('Cancelled', 'the volume operation was cancelled')
       await work()
     }
-    await this.#work.run(volumes, abort, start, lanesOf(order))
+    await this.#work.run(volumes, abort, start, lanesOf(order), yields).catch((error: unknown) => {
+      // A tool that is cancelled fails like any other, but the request has to be repeated.
+      if (!yields || !abort.signal.aborted) throw error
+      throw new StatusError('Unavailable', 'other work on the data went first', { cause: error })
+    })
   }
 
   async #do(

@@ -1,11 +1,12 @@
 import { dirname, resolve } from 'node:path'
 import type { ProbeStorage, VolumeReport } from '../../proto/index.ts'
-import { requireLocalVolume } from './transfer.ts'
-import { runTool, type WorkspaceDeps } from './workspace.ts'
+import { runTool } from '../tools/run-tool.ts'
+import { requireLocalVolume } from './engine-volumes.ts'
+import type { VolumeFileDeps } from './swap/files.ts'
 
 const QUICK_MS = 10_000
 
-type ProbeDeps = Pick<WorkspaceDeps, 'commands' | 'volumes'> & { readonly stateDir: string }
+type ProbeDeps = Pick<VolumeFileDeps, 'commands' | 'volumes'> & { readonly stateDir: string }
 
 /**
  * Reports whether a directory is on the same filesystem as a volume, a host path or the node's data

@@ -38,6 +38,8 @@ export interface QuiesceOptions {
   onPhase(phase: BackupPhase): void
   /** Set if other nodes must read their volumes as of the same instant. */
   readonly barrier?: Barrier | undefined
+  /** Whether to spare readers, and to fail instead of waiting for another operation's pause. */
+  readonly yields?: boolean | undefined
 }
 
 export interface QuiescedRead<T> {
@@ -122,7 +124,7 @@ async function whileAllQuiesced<T>(
  */
 async function claimUsers(
   deps: SuspensionDeps,
-  { pause, stop, signal }: QuiesceOptions,
+  { pause, stop, signal, yields }: QuiesceOptions,
 ): Promise<() => void> {
   const { clock } = deps
   const records = [
@@ -135,9 +137,9 @@ async function claimUsers(
     if (signal.aborted) throw cancelled()
     const release = claim(deps, [...records, ...users.map(({ id }) => id)])
     if (release) return release
-    if (clock.monotonic() >= endMs)
+    if (yields || clock.monotonic() >= endMs)
       throw new StatusError(
-        'DeadlineExceeded',
+        yields ? 'Unavailable' : 'DeadlineExceeded',
         'another backup or checkpoint is still pausing the containers',
       )
     await sleep(clock, POLL_MS, signal)
@@ -172,13 +174,15 @@ async function whileStopped<T>(
 
 async function whilePaused<T>(
   deps: SuspensionDeps,
-  { pause }: QuiesceOptions,
+  { pause, yields }: QuiesceOptions,
   work: (hasLapsed: () => boolean) => Promise<T>,
 ): Promise<T> {
   const [name] = pause
   if (name === undefined) return work(() => false)
   // If a user has paused the container, leave it paused.
-  const running = (await usersOf(deps, pause)).filter(({ state }) => state === 'running')
+  const running = (await usersOf(deps, pause)).filter(
+    ({ state, isWriter }) => state === 'running' && (isWriter || !yields),
+  )
   return whileSuspended(deps, 'paused', name, running, work)
 }
 

@@ -1,16 +1,16 @@
 import { type RestoreOrder, type RestoreSpace, v1, type VolumeReport } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
+import { runTool, QUICK_MS, LONG_MS } from '../tools/run-tool.ts'
 import { type BackupDeps, SEEDED_TAG } from './backup.ts'
-import { Replacement } from './replacement.ts'
+import { requireLocalVolume } from './engine-volumes.ts'
 import { Restic } from './restic/restic.ts'
 import { RECORD_DIRECTORY, recordPath } from './seed/record.ts'
 import { copySetAside } from './set-aside.ts'
 import { diskSpace, fillWithinReserve, type SpaceDeps } from './space.ts'
-import { requireLocalVolume } from './transfer.ts'
-import { runTool, Workspace, QUICK_MS, LONG_MS } from './workspace.ts'
+import { Workspace } from './workspace.ts'
 import { withDataIds } from './restic/history.ts'
-import { requireSameData } from '../../services/model/backup-data.ts'
+import { requireSameData } from '../../services/backup/data-identity.ts'
 
 const { Step } = v1.RestoreOrder
 /**
@@ -34,18 +34,20 @@ export async function restoreVolume(
     await copySetAside(deps, order.setAside, path, signal)
     return ''
   }
-  const replacement = new Replacement(deps, volume, moveId)
-  if (order.step === Step.STAGE) return { snapshot: await replacement.stage(fill) }
-  if (order.step === Step.SWAP) return { setAside: await replacement.swap(order.spec) }
+  const workspace = new Workspace(deps, volume, moveId)
+  if (order.step === Step.STAGE) return { snapshot: await workspace.stage(fill) }
+  if (order.step === Step.SWAP) {
+    const [labels, options] = [order.spec?.annotations?.labels ?? {}, order.spec?.options ?? {}]
+    return { setAside: await workspace.replace({ labels, options }) }
+  }
   // Fail if a volume with this name already exists and is backed by a host path, so that it is not
   // mistaken for the restored volume.
   if (await deps.volumes.inspect(volume)) await requireLocalVolume(deps.volumes, volume)
-  const workspace = new Workspace(deps, volume, moveId)
   const snapshot = await fill(await workspace.prepare()).catch(async (error: unknown) => {
-    await workspace.undo()
+    await workspace.abandon()
     throw error
   })
-  await workspace.putInPlace({ labels: {}, options: {} })
+  await workspace.putInPlace()
   return { snapshot }
 }
 

@@ -1,14 +1,14 @@
 // Reads the data that is set aside on this node.
 // @see docs/design/volumes.md#set-aside-data
 import { StatusError } from '../../runtime/errors.ts'
+import { requireLocalVolume, requireUnused } from './engine-volumes.ts'
 import { runScript } from './local-copy/tools.ts'
 import { PRESERVE_FLAGS } from './rsync.ts'
 import { recordPath } from './seed/record.ts'
 import { fillWithinReserve, type SpaceDeps, usedBytes } from './space.ts'
-import { requireLocalVolume } from './transfer.ts'
-import { requireUnused, type WorkspaceDeps } from './workspace.ts'
+import type { VolumeFileDeps } from './swap/files.ts'
 
-type SetAsideDeps = WorkspaceDeps & SpaceDeps
+type SetAsideDeps = VolumeFileDeps & SpaceDeps
 
 /** Copies $1 into $2, and the seed record $3 to $4. A single file keeps its name in the volume. */
 const COPY = `if [ -d "$1" ]; then from="$1/"; else from="$1"; fi &&

@@ -2,6 +2,7 @@
 // on disk until they are running again, so that the agent can retry even after a restart.
 import type { Clock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { type EngineVolumes, statusOf } from './engine-volumes.ts'
@@ -201,7 +202,7 @@ async function recorded(
   mode: SuspendMode,
   volume: string,
 ): Promise<readonly string[]> {
-  const text = new TextDecoder().decode(await fs.read(`${stateDir}/${recordKey(mode, volume)}`))
+  const text = decodeUtf8(await fs.read(`${stateDir}/${recordKey(mode, volume)}`))
   return text.split('\n').filter(id => id !== '')
 }
 

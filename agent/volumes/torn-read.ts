@@ -1,12 +1,12 @@
 // Detects that a backup which ran beside its containers may mix older and newer data.
 import { basename, relative } from 'node:path'
 import { shellCommand } from '../../runtime/shell-script.ts'
-import { DATABASE_FILE } from '../../services/model/databases.ts'
+import { DATABASE_FILE } from '../../services/data/databases.ts'
+import { LONG_MS, runTool } from '../tools/run-tool.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
 import type { UnverifiedSnapshot } from './restic/read.ts'
 import { FLUSHED_TAG, tagValue } from './restic/snapshots.ts'
 import type { TransferDeps } from './transfer.ts'
-import { LONG_MS, runTool } from './workspace.ts'
 
 /** File timestamps can lag behind the clock by one kernel tick. */
 const TICK_MS = 50

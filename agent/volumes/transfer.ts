@@ -5,21 +5,16 @@ import type { Fs } from '../../runtime/fs.ts'
 import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { atLowPriority } from '../tools/priority.ts'
-import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
+import { runTool, QUICK_MS, LONG_MS } from '../tools/run-tool.ts'
+import { requireLocalVolume, requireUnused } from './engine-volumes.ts'
 import { isSpaceShort, removeOutdatedLinks } from './in-place.ts'
 import type { VolumeLinks } from './links.ts'
 import { fetchByRsync, listChanged, moduleConfig, serveRsync } from './rsync.ts'
 import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
 import { fillWithinReserve, type SpaceDeps } from './space.ts'
-import {
-  requireUnused,
-  runTool,
-  Workspace,
-  type WorkspaceDeps,
-  QUICK_MS,
-  LONG_MS,
-} from './workspace.ts'
+import type { VolumeFileDeps } from './swap/files.ts'
+import { Workspace } from './workspace.ts'
 
 /**
  * Safety margin for timestamp comparisons, because file timestamps have a granularity of a few
@@ -27,7 +22,7 @@ import {
  */
 const CLOCK_MARGIN_MS = 2_000
 
-export interface TransferDeps extends WorkspaceDeps {
+export interface TransferDeps extends VolumeFileDeps {
   readonly clock: Clock
   readonly fs: Fs
   readonly links: VolumeLinks
@@ -101,7 +96,7 @@ export async function fetchVolume(
   if (!last) await requireRsync(deps)
   const beganMs = deps.clock.now() - CLOCK_MARGIN_MS
   const workspace = new Workspace(deps, order.volume, order.moveId)
-  const path = await workspace.prepare()
+  const path = await workspace.prepare(offer)
   await suspectChanged(deps, path, changedSinceMs)
   await fillWithinReserve(deps, { path, totalBytes: offer.totalBytes }, signal, async signal => {
     const isInPlace = await isSpaceShort(deps, path)
@@ -160,34 +155,6 @@ async function suspectChanged(deps: TransferDeps, path: string, sinceMs: number)
   const newer = sinceMs > 0 ? ['-newermt', `@${seconds(sinceMs)}`] : []
   const touch = ['-exec', 'touch', '-d', SUSPECT, '{}', '+']
   await runTool(deps.commands, LONG_MS, ['find', path, '-type', 'f', ...newer, ...touch])
-}
-
-/**
- * Returns the volume. Throws if its data is outside the engine's data directory, such as on a
- * separately mounted device.
- */
-export async function requireLocalVolume(
-  volumes: EngineVolumes,
-  name: string,
-): Promise<LocalEngineVolume> {
-  const volume = await volumes.inspect(name)
-  if (!volume)
-    throw new StatusError(
-      'NotFound',
-      `volume ${name} does not exist in the Docker Engine on this node`,
-    )
-  const { driver, options } = volume
-  if (driver !== 'local')
-    throw new StatusError(
-      'FailedPrecondition',
-      `volume ${name} uses the ${driver} driver, which manages its own storage; only the "local" driver is supported`,
-    )
-  if ('device' in options || 'type' in options)
-    throw new StatusError(
-      'FailedPrecondition',
-      `volume ${name} is a mount of a device, share or directory; only volumes stored in the Docker Engine's data directory can be moved, restored or seeded`,
-    )
-  return volume
 }
 
 export async function requireRsync({ commands }: TransferDeps): Promise<void> {

@@ -1,5 +1,5 @@
 import type { FileAttributes, PinnedFile } from '../../runtime/pinned-file.ts'
-import { parentKey } from '../../services/model/seed.ts'
+import { parentKey } from '../../services/project/seed.ts'
 
 /** The result of looking for the directory that contains a path. */
 export type ParentLookup =
@@ -60,6 +60,10 @@ export class VolumeTree {
   async close(): Promise<void> {
     await this.reset()
     await this.root.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
   }
 }
 

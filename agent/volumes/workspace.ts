@@ -1,216 +1,221 @@
-import { dirname } from 'node:path'
+// The staging volume of one move or restore. A peer, a backup or set-aside data fills it, and a
+// Swap then renames its directory. It exists until the managers commit or abandon the operation.
+// @see docs/design/volumes.md#replacing-data-on-a-node
 import { StatusError } from '../../runtime/errors.ts'
-import type { HostFiles } from '../../runtime/host-files.ts'
-import { shellCommand } from '../../runtime/shell-script.ts'
-import type { Commands } from '../tools/commands.ts'
-import { WORKSPACE_PREFIX } from '../../services/model/workspace-volume.ts'
-import type { LocalEngineVolume, EngineVolumes } from './engine-volumes.ts'
-import { markPath } from './marks.ts'
-import { STAGING_DIRECTORY, hasRecord, recordPath } from './seed/record.ts'
+import { setAsideName } from '../../services/data/set-aside.ts'
+import { WORKSPACE_PREFIX } from '../../services/data/workspace-volume.ts'
+import { type LocalEngineVolume, requireLocalVolume, requireUnused } from './engine-volumes.ts'
+import { findAside } from './swap/aside.ts'
+import {
+  besideData,
+  deleteData,
+  hasData,
+  hasDirectory,
+  hasMarker,
+  removeVolume,
+  runShell,
+  setMarker,
+} from './swap/files.ts'
+import { requireEmpty } from './swap/methods.ts'
+import { adoptMove, adoptRestore, markCleared } from './swap/previous-release.ts'
+import { readPhase } from './swap/record.ts'
+import { openStaging, removeStaging, reservationName, STAGED } from './swap/staging.ts'
+import { Swap, type SwapDeps, type SwapPlan } from './swap/swap.ts'
 
-export const QUICK_MS = 30_000
-/**
- * Script that moves the new data into place. All steps run in one shell to minimize downtime,
- * because the volume's tasks are stopped at this point.
- */
-const PUT_IN_PLACE = `rm -f "$1" && mv -T "$2" "$3" && rm -rf "$6" &&
-  if [ -d "$5" ]; then mv -T "$5" "$6"; fi && sync "$4"`
-/**
- * Label that is set on the workspace (staging volume) if the move also creates the target volume.
- */
-const OWN_TARGET = 'io.skein.move.created'
-/** Timeout for counting or removing millions of files, or for flushing a cache. */
-export const LONG_MS = 3_600_000
+/** Label on a workspace whose target volume did not exist on this node before. */
+const NEW_TARGET = 'io.skein.move.created'
+const WRITE_FILE =
+  'printf %s "$2" > "$1.new" && sync "$1.new" && mv -T "$1.new" "$1" && sync "$(dirname "$1")"'
 
-export interface WorkspaceDeps {
-  readonly volumes: EngineVolumes
-  readonly commands: Commands
-  readonly hostFiles: HostFiles
-}
+/** What the target volume is created with, if the node does not have it. */
+type VolumeSettings = Pick<LocalEngineVolume, 'labels' | 'options'>
+const NO_SETTINGS: VolumeSettings = { labels: {}, options: {} }
 
-/**
- * Staging area for a volume move on the target node. Data is copied to a temporary volume (the
- * workspace). Once the copy is complete, the workspace's directory is renamed to become the target
- * volume's directory. If the workspace exists but its directory is missing, the rename has already
- * happened. If the managers were never notified of the rename, the next attempt moves the data back
- * to the workspace.
- */
+/** Any method that changes the target volume fails while a running container uses the volume. */
 export class Workspace {
-  readonly #deps: WorkspaceDeps
+  readonly #deps: SwapDeps
+  readonly #volume: string
   readonly #name: string
-  readonly #moveId: string
+  readonly #asideName: string
 
-  /** @param name the name of the volume to move */
-  constructor(deps: WorkspaceDeps, name: string, moveId: string) {
+  /** @param volume the name of the target volume */
+  constructor(deps: SwapDeps, volume: string, moveId: string) {
     this.#deps = deps
-    this.#name = name
-    this.#moveId = moveId
+    this.#volume = volume
+    this.#name = `${WORKSPACE_PREFIX}${moveId}`
+    this.#asideName = setAsideName(volume, moveId)
   }
 
   /**
-   * Returns the destination directory for the copy. Any data from earlier attempts at the move is
-   * still in it.
-   * @throws StatusError FailedPrecondition if the node already has a non-empty volume with the same
-   * name
+   * Returns the directory to fill for a volume that has no data on this node. It has the data of
+   * earlier attempts, even if that was put in place and the managers were never notified.
+   * @throws StatusError FailedPrecondition if the volume has other data
    */
-  async prepare(): Promise<string> {
-    const { volumes } = this.#deps
-    const [target, found] = await this.#both()
-    if (found && !(await this.#exists(found.path))) {
-      if (target && (await hasRecord(this.#deps, target.path)))
-        await this.#run(QUICK_MS, 'rm', '-rf', recordPath(target.path))
-      if (target) await this.#run(QUICK_MS, 'mv', '-T', target.path, found.path)
-      await this.#run(QUICK_MS, 'mkdir', '-p', target?.path ?? found.path)
+  async prepare(settings: VolumeSettings = NO_SETTINGS): Promise<string> {
+    const deps = this.#deps
+    const [target, workspace] = await this.#withUnusedTarget()
+    if (workspace) {
+      await adoptMove(deps, workspace, target)
+      const hasDirectories =
+        (await hasDirectory(deps, workspace)) && (!target || (await hasDirectory(deps, target)))
+      // A directory is missing if an earlier attempt, or its undo, has renamed it.
+      if (!hasDirectories) await this.#swap(workspace, target, settings).undo()
     }
-    if (target && !(await this.#isEmpty(target.path))) {
-      const message = `this node already has a volume named ${this.#name} that contains other data, which may be newer; to use it instead, see: skein volume settle --help; otherwise, move its data to a volume with a different name, or remove it from the node`
-      throw new StatusError('FailedPrecondition', message)
+    if (target) await requireEmpty(deps, target, this.#name)
+    return (workspace ?? (await this.#open(target))).path
+  }
+
+  /**
+   * Creates the target volume, so that containers can be created before the data arrives. It also
+   * begins the swap, which leaves a single command for the time in which the tasks are stopped.
+   */
+  async reserve(settings: VolumeSettings): Promise<void> {
+    const deps = this.#deps
+    const [found, workspace] = await this.#withUnusedTarget()
+    const target = found ?? (await deps.volumes.create({ ...settings, name: this.#volume }))
+    await runShell(deps, 'touch "$1"', `${target.path}/${reservationName(this.#name)}`)
+    await this.#swap(await this.#requireData(workspace), target).clear()
+  }
+
+  /** Moves the flushed data and its seed record from the prepared directory into the volume. */
+  async putInPlace(settings: VolumeSettings = NO_SETTINGS): Promise<void> {
+    const [target, workspace] = await this.#withUnusedTarget()
+    await this.#swap(await this.#requireData(workspace), target, settings).run()
+  }
+
+  /** Removes all that prepare(), reserve() and putInPlace() have left on the node. */
+  async abandon(): Promise<void> {
+    const workspace = await this.#deps.volumes.inspect(this.#name)
+    if (!workspace) return
+    const target = await this.#deps.volumes.inspect(this.#volume)
+    await adoptMove(this.#deps, workspace, target)
+    await this.#discard(workspace, this.#swap(workspace, target))
+  }
+
+  /**
+   * Fills the workspace for an in-place restore, unless an earlier attempt already did. The target
+   * volume may remain in use.
+   * @param fill writes the data to an empty directory, flushes it, and returns the snapshot's ID
+   * @returns the ID of the staged snapshot
+   */
+  async stage(fill: (path: string) => Promise<string>): Promise<string> {
+    const deps = this.#deps
+    const workspace = await this.#open(await this.#localTarget())
+    const file = besideData(workspace, STAGED)
+    if (await hasMarker(deps, workspace, STAGED)) return runShell(deps, 'cat "$1"', file)
+    // The request may arrive after an interrupted rollback.
+    await this.#undo(await this.#swapInPlace(workspace))
+    await deleteData(deps, workspace)
+    const snapshot = await fill(workspace.path)
+    await runShell(deps, WRITE_FILE, file, snapshot)
+    return snapshot
+  }
+
+  /**
+   * Replaces the volume's data with the data that stage() has restored.
+   * @returns whether the volume had any data, which has been set aside
+   */
+  async replace(settings: VolumeSettings): Promise<boolean> {
+    const deps = this.#deps
+    const workspace = await deps.volumes.inspect(this.#name)
+    if (!workspace || !(await hasMarker(deps, workspace, STAGED)))
+      throw new StatusError('FailedPrecondition', 'the restored data was removed from the node')
+    await requireUnused(deps.volumes, this.#volume)
+    await this.#localTarget()
+    await (await this.#swapInPlace(workspace, settings, true)).run()
+    return (await findAside(deps, this.#asideName, this.#volume)) !== undefined
+  }
+
+  /** Undoes a complete or partial replace(), and removes the restored data. */
+  async rollBack(): Promise<void> {
+    const workspace = await this.#deps.volumes.inspect(this.#name)
+    if (!workspace) return
+    // This rejects a request to swap that arrives late.
+    await setMarker(this.#deps, workspace, STAGED, false)
+    await this.#discard(workspace, await this.#swapInPlace(workspace))
+  }
+
+  /** Removes the workspace, and changes no other volume. */
+  async remove(): Promise<void> {
+    await removeStaging(this.#deps, this.#name)
+  }
+
+  #open(target: LocalEngineVolume | undefined): Promise<LocalEngineVolume> {
+    return openStaging(this.#deps, this.#name, target ? {} : { [NEW_TARGET]: 'true' })
+  }
+
+  #swap(
+    workspace: LocalEngineVolume,
+    target: LocalEngineVolume | undefined,
+    { labels, options }: VolumeSettings = NO_SETTINGS,
+    more: Partial<Pick<SwapPlan, 'aside' | 'onFilling'>> = {},
+  ): Swap {
+    return new Swap(this.#deps, {
+      target: { name: this.#volume, labels, options },
+      staged: this.#name,
+      aside: undefined,
+      findTarget: async () => target ?? this.#deps.volumes.inspect(this.#volume),
+      requireStaged: () => this.#requireData(workspace),
+      ...more,
+    })
+  }
+
+  /** @param mayBegin whether data that is still in the volume is about to be set aside */
+  async #swapInPlace(
+    workspace: LocalEngineVolume,
+    settings?: VolumeSettings,
+    mayBegin = false,
+  ): Promise<Swap> {
+    const deps = this.#deps
+    const target = await deps.volumes.inspect(this.#volume)
+    const aside = await findAside(deps, this.#asideName, this.#volume)
+    await adoptRestore(deps, workspace, target, aside)
+    const isOldData = mayBegin && (await readPhase(deps, workspace)) !== 'filling'
+    const hasOldData = aside ?? (isOldData && target && (await hasData(deps, target)))
+    return this.#swap(workspace, target, settings, {
+      aside: hasOldData ? this.#asideName : undefined,
+      onFilling: isFilling => markCleared(deps, workspace, isFilling),
+    })
+  }
+
+  /** Deletes the new data as soon as it has left the volume, because the disk may be full. */
+  async #undo(swap: Swap): Promise<void> {
+    if (await swap.phase()) await requireUnused(this.#deps.volumes, this.#volume)
+    await swap.undo(staged => deleteData(this.#deps, staged))
+  }
+
+  async #discard(workspace: LocalEngineVolume, swap: Swap): Promise<void> {
+    const deps = this.#deps
+    // The undo creates the target again if it has been removed.
+    const isNew = NEW_TARGET in workspace.labels || !(await deps.volumes.inspect(this.#volume))
+    await this.#undo(swap)
+    const target = await deps.volumes.inspect(this.#volume)
+    if (target) {
+      await runShell(deps, 'rm -f "$1"', `${target.path}/${reservationName(this.#name)}`)
+      if (isNew && !(await hasData(deps, target))) await removeVolume(deps, target)
     }
-    if (found) return found.path
-    const labels: LocalEngineVolume['labels'] = target ? {} : { [OWN_TARGET]: 'true' }
-    const { path } = await volumes.create({ name: this.#workspace, labels, options: {} })
-    return path
+    await this.remove()
   }
 
-  /**
-   * Creates the target volume, so that containers can be created before the data arrives. A marker
-   * file prevents the engine from populating the volume from an image.
-   */
-  async reserve(volume: Pick<LocalEngineVolume, 'labels' | 'options'>): Promise<void> {
+  async #requireData(workspace: LocalEngineVolume | undefined): Promise<LocalEngineVolume> {
+    if (workspace && (await hasDirectory(this.#deps, workspace))) return workspace
+    throw new StatusError('Aborted', 'the copied data was removed before the operation finished')
+  }
+
+  /** Throws if the volume is backed by a host path, because such a volume must not be replaced. */
+  async #localTarget(): Promise<LocalEngineVolume | undefined> {
     const { volumes } = this.#deps
-    const target =
-      (await this.#unusedTarget()) ?? (await volumes.create({ ...volume, name: this.#name }))
-    await this.#run(QUICK_MS, 'touch', this.#reservation(target))
+    return (await volumes.inspect(this.#volume)) && requireLocalVolume(volumes, this.#volume)
   }
 
-  /** Moves the flushed data and its seed record into the target volume. */
-  async putInPlace(volume: Pick<LocalEngineVolume, 'labels' | 'options'>): Promise<void> {
-    const [existing, found] = await this.#both()
-    if (!found)
-      throw new StatusError('Aborted', 'the copied data was removed before the operation finished')
-    const target = existing ?? (await this.#deps.volumes.create({ ...volume, name: this.#name }))
-    const paths = [this.#reservation(target), found.path, target.path, dirname(target.path)]
-    const records = [recordPath(found.path), recordPath(target.path)]
-    await this.#run(LONG_MS, ...shellCommand(PUT_IN_PLACE, ...paths, ...records))
-  }
-
-  /** Removes the data that a failed move copied into the workspace or the volume. */
-  async undo(): Promise<void> {
-    const found = await this.#deps.volumes.inspect(this.#workspace)
-    if (!found) return
-    const target = await this.#unusedTarget()
-    if (target && !(await this.#exists(found.path))) await this.#empty(target)
-    else if (target) {
-      await this.#run(QUICK_MS, 'rm', '-f', this.#reservation(target))
-      const isOurs = OWN_TARGET in found.labels && (await this.#isEmpty(target.path))
-      if (isOurs) await this.#deps.volumes.remove(this.#name)
-    }
-    await this.finish()
-  }
-
-  /** Removes the workspace after a successful volume move. */
-  async finish(): Promise<void> {
-    const found = await this.#deps.volumes.inspect(this.#workspace)
-    if (!found) return
-    await this.#run(QUICK_MS, 'mkdir', '-p', found.path)
-    await this.#deps.volumes.remove(this.#workspace)
-  }
-
-  /**
-   * Removes the source data after a move. If stopped containers still reference the volume, it is
-   * left empty instead of being removed.
-   */
-  async removeSource(): Promise<void> {
-    const source = await this.#unusedTarget()
-    if (source) await this.#empty(source)
-  }
-
-  get #workspace(): string {
-    return `${WORKSPACE_PREFIX}${this.#moveId}`
-  }
-
-  #reservation({ path }: LocalEngineVolume): string {
-    return `${path}/${this.#reserved}`
-  }
-
-  /** Name of the file that marks the volume as reserved. */
-  get #reserved(): string {
-    return `.${this.#workspace}`
-  }
-
-  /**
-   * Returns the target volume and the workspace volume.
-   * @throws StatusError see #unusedTarget
-   */
-  #both(): Promise<readonly [LocalEngineVolume | undefined, LocalEngineVolume | undefined]> {
-    return Promise.all([this.#unusedTarget(), this.#deps.volumes.inspect(this.#workspace)])
-  }
-
-  /** @throws StatusError FailedPrecondition if a running container is using the volume */
-  async #unusedTarget(): Promise<LocalEngineVolume | undefined> {
+  /** Returns the target volume and the workspace. The requests are concurrent, to save downtime. */
+  async #withUnusedTarget(): Promise<readonly (LocalEngineVolume | undefined)[]> {
     const { volumes } = this.#deps
-    const [target] = await Promise.all([
+    const [target, workspace] = await Promise.all([
+      volumes.inspect(this.#volume),
       volumes.inspect(this.#name),
-      requireUnused(volumes, this.#name),
+      requireUnused(volumes, this.#volume),
     ])
-    return target
+    return [target, workspace]
   }
-
-  async #empty({ name, path }: LocalEngineVolume): Promise<void> {
-    await this.#unmark(path)
-    // Remove the seed record first. If the record outlived the files that it lists, it would look
-    // as if containers had deleted them.
-    await this.#run(LONG_MS, 'rm', '-rf', recordPath(path), `${dirname(path)}/${STAGING_DIRECTORY}`)
-    await this.#run(LONG_MS, 'find', path, '-mindepth', '1', '-delete')
-    await this.#deps.volumes.remove(name)
-  }
-
-  /** A cluster that is restored to a time before the move must not take what is left for data. */
-  async #unmark(path: string): Promise<void> {
-    await this.#run(QUICK_MS, 'rm', '-f', markPath(path))
-  }
-
-  async #exists(path: string): Promise<boolean> {
-    return (await this.#deps.hostFiles.kind(path)) === 'directory'
-  }
-
-  async #isEmpty(path: string): Promise<boolean> {
-    if (!(await this.#exists(path))) return true
-    const isData = ['-mindepth', '1', '-not', '-name', this.#reserved]
-    return (await this.#run(QUICK_MS, 'find', path, ...isData, '-print', '-quit')) === ''
-  }
-
-  async #run(limitMs: number, ...argv: readonly string[]): Promise<string> {
-    return runTool(this.#deps.commands, limitMs, argv)
-  }
-}
-
-/**
- * @throws StatusError FailedPrecondition if running containers are using the volume; the message
- * lists them
- */
-export async function requireUnused(volumes: EngineVolumes, name: string): Promise<void> {
-  const users = await volumes.running(name)
-  if (users.length === 0) return
-  const names = users.slice(0, 5).map(user => user.name)
-  const message = `volume ${name} is in use by ${names.join(', ')}`
-  throw new StatusError('FailedPrecondition', message)
-}
-
-/**
- * Runs a tool on the host and returns its output.
- * @throws StatusError Internal with the tool's error output if the tool fails
- */
-export async function runTool(
-  commands: Commands,
-  limitMs: number,
-  argv: readonly string[],
-  input?: string,
-): Promise<string> {
-  const { code, stdout, stderr } = await commands.run(argv, input, limitMs)
-  if (code === 0) return stdout
-  throw new StatusError(
-    'Internal',
-    stderr.trim().split('\n')[0] || `${argv[0]} exited with code ${code}`,
-  )
 }

@@ -4,7 +4,7 @@ import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 import { bytesText } from '../output/pretty.ts'
 import { type OperationState, percentOf, type WatchedOperation } from '../wait/operation.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 
 type BackupResult = Pick<
   VolumeBackup,

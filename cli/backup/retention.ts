@@ -4,7 +4,7 @@ import {
   RETENTION_PERIODS,
   type RetentionSettings,
   retentionSettings,
-} from '../../services/model/retention.ts'
+} from '../../services/backup/retention.ts'
 import { usage } from '../failure.ts'
 import { read, wholeNumber } from '../flags/values.ts'
 import { keepCount } from './settings.ts'

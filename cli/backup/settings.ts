@@ -3,7 +3,7 @@ import { type BackupUpdate, v1, type VolumeBackup } from '../../proto/index.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { CommandContext } from '../context.ts'
 import { wholeNumber } from '../flags/values.ts'
-import { updatedFields } from '../../services/model/backup-mode.ts'
+import { updatedFields } from '../../services/backup/mode.ts'
 
 type Specified = { readonly [Field in keyof VolumeBackup]?: VolumeBackup[Field] | undefined }
 

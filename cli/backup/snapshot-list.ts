@@ -2,7 +2,7 @@ import type { VolumeSnapshot } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { ago } from '../output/ago.ts'
 import { type ListField, type ListOptions, renderList } from '../output/list.ts'
-import { hasMixedData } from '../../services/model/backup-data.ts'
+import { hasMixedData } from '../../services/backup/data-identity.ts'
 
 export const SHORT_SNAPSHOT_ID = 8
 

@@ -9,7 +9,7 @@ import {
   locationOf,
   type RepositoryRequest,
   type RepositoryResponse,
-} from '../../services/model/backup-repository.ts'
+} from '../../services/backup/repository.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { ago } from '../output/ago.ts'

@@ -2,7 +2,7 @@
 // similar name.
 import type { Config, Network, Node, Secret, Service, Volume } from '../../proto/index.ts'
 import { linkedStack } from '../../services/git/link-text.ts'
-import { nameOf, nodeName } from '../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Failure, unlessMissing } from '../failure.ts'
 import { find } from '../model/lookup.ts'

@@ -4,7 +4,7 @@ import type { CommandContext } from '../context.ts'
 import { registryAuth, storedCredentials } from '../registry-auth.ts'
 import { resolveImage } from '../registry.ts'
 import type { Flags } from '../spec/flags.ts'
-import { stepImagesOf, withStepImages } from '../../services/model/pre-start.ts'
+import { stepImagesOf, withStepImages } from '../../services/release/pre-start.ts'
 import { withRegistryAuth } from '../../services/spec/credentials.ts'
 
 /**

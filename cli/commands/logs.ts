@@ -1,9 +1,8 @@
 import type { Command } from 'commander'
 import { type LogEntry, type Node, type Task } from '../../proto/index.ts'
 import { logDetails } from '../../services/docker/log-details.ts'
-import { requireFiltered } from '../../services/logs/search.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
-import { taskName } from '../../services/model/task.ts'
+import { taskName } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, requireCompleteOutput } from '../failure.ts'
@@ -75,7 +74,6 @@ export async function showLogs(
     query,
     history: true,
   })) {
-    requireFiltered(query.grep, message)
     if (message.notice !== '') context.stderr.write(`Warning: ${message.notice}\n`)
     if (message.warning !== '') {
       warnings++

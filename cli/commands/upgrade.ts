@@ -1,5 +1,5 @@
 import { Command, Option } from 'commander'
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { objectsText, openBackup } from '../backup/open.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'

@@ -1,11 +1,12 @@
 import type { Service } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { isPausedManually, pauseText } from '../../services/model/update.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { isPausedManually, pauseText } from '../../services/release/update.ts'
 import { durationMs } from '../flags/values.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { type Failure, toFailure } from '../failure.ts'
 import { type Display, displayFor, withDisplay } from '../output/progress.ts'
+import { withBlockedMerged } from '../wait/blocked.ts'
 import { ServiceWaitGroup } from '../wait/wait-group.ts'
 import { waitUntilGone } from '../wait/gone.ts'
 import { type WaitOptions, waitForService } from '../wait/run.ts'
@@ -41,7 +42,7 @@ export function countdown({ clock }: CommandContext, flags: WaitFlags): () => Wa
  * stderr.
  */
 export async function waitForAll(...args: Parameters<typeof failuresOfAll>): Promise<void> {
-  throwLast(args[0], [...(await failuresOfAll(...args)).values()])
+  throwLast(args[0], withBlockedMerged([...(await failuresOfAll(...args)).values()]))
 }
 
 /**

@@ -1,6 +1,6 @@
 // Reports why a one-off command has not started yet.
 import { OneOffStage, WaitReason } from '../../proto/index.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import type { OneOffFollower } from '../../services/one-off/follower.ts'
 import type { Sink } from '../context.ts'
 import { WaitReporter } from '../wait/reporter.ts'

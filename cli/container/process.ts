@@ -1,5 +1,6 @@
 // The flags that `exec` and `run` share.
 import type { Command } from 'commander'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { collect } from '../filters.ts'
@@ -39,7 +40,7 @@ export function readProcess(
   const decryptor = new SopsDecryptor(context)
   const files = (options.envFile ?? []).map(name => ({
     name,
-    text: new TextDecoder().decode(decryptor.decrypt(name, context.readFileSync(name))),
+    text: decodeUtf8(decryptor.decrypt(name, context.readFileSync(name))),
   }))
   return {
     detach,

@@ -2,10 +2,10 @@
 // service without a stack prefix, so such a name must not hide another stack's container.
 import type { Service } from '../../proto/index.ts'
 import { ignoreCodes } from '../../runtime/errors.ts'
-import { hasIdForm, identifies } from '../../services/model/id-reference.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { containerIdOf } from '../../services/model/task-target.ts'
-import { taskName } from '../../services/model/task.ts'
+import { hasIdForm, identifies } from '../../services/kinds/id-reference.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { containerIdOf } from '../../services/task/target.ts'
+import { taskName } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
 

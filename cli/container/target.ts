@@ -1,13 +1,9 @@
 // Resolves the TARGET argument of `exec`, `cp` and `port-forward` to a container.
 import type { Task } from '../../proto/index.ts'
 import { ignoreCodes } from '../../runtime/errors.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import {
-  containerIdOf,
-  hasStartedContainer,
-  preferredTask,
-} from '../../services/model/task-target.ts'
-import { isStandalone, taskName } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { containerIdOf, hasStartedContainer, preferredTask } from '../../services/task/target.ts'
+import { isStandalone, taskName } from '../../services/task/task.ts'
 import { OBJECT_NAMES } from '../commands/get.ts'
 import type { Api } from '../connection.ts'
 import { Failure, usage } from '../failure.ts'

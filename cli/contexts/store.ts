@@ -7,6 +7,7 @@ import { Readable } from 'node:stream'
 import { parseUserToken } from '../../proto/user-token.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { isObject, tryParseJson } from '../../runtime/json.ts'
+import { decodeFile } from '../../services/format/text-file.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { writePrivateFile } from '../private-file.ts'
@@ -146,7 +147,7 @@ export class ContextStore {
   #read(...parts: readonly string[]): string | undefined {
     if (this.#directory === undefined || !existsSync(this.#path(...parts))) return undefined
     try {
-      return readFileSync(this.#path(...parts), 'utf8').replace(/^\uFEFF/, '')
+      return decodeFile(readFileSync(this.#path(...parts)))
     } catch (cause) {
       throw new Failure(`cannot read ${this.#path(...parts)}`, { why: [messageOf(cause)], cause })
     }

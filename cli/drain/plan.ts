@@ -1,10 +1,10 @@
 // Determines the progress of each task on a node that is being drained.
 import type { Task } from '../../proto/index.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { newestFirst } from '../wait/view.ts'
-import { isDataOnItsWay } from '../../services/model/drain.ts'
-import { waitText } from '../../services/model/wait.ts'
-import { stopWait } from '../../services/model/stored-waits.ts'
+import { isDataOnItsWay } from '../../services/node/drain.ts'
+import { waitText } from '../../services/wait/wait.ts'
+import { stopWait } from '../../services/wait/stored.ts'
 
 /**
  * Returns the replacement task: the newest task in the same slot that is supposed to run on another

@@ -1,8 +1,8 @@
 // Waits until a drained node has no tasks.
 import type { Task } from '../../proto/index.ts'
-import { occupyingTasks } from '../../services/model/drain.ts'
-import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
-import { isStandalone, isDesired, taskName } from '../../services/model/task.ts'
+import { occupyingTasks } from '../../services/node/drain.ts'
+import { shutdownDelayText } from '../../services/task/shutdown.ts'
+import { isStandalone, isDesired, taskName } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, unlessMissing } from '../failure.ts'

@@ -1,6 +1,6 @@
 import { type Mount, MountType, v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
-import { MOUNT_TYPES } from '../../services/model/enum-names.ts'
+import { MOUNT_TYPES } from '../../services/kinds/enum-names.ts'
 import { parseBytes } from '../../services/resource/parse.ts'
 import { usage } from '../failure.ts'
 import { choice, csvFields, read, truth } from './values.ts'

@@ -1,7 +1,7 @@
 import { ClientIp, type Port, PortProtocol, PublishMode } from '../../proto/index.ts'
 import { usage } from '../failure.ts'
 import { CLIENT_IPS, PROTOCOLS, PUBLISH_MODES } from '../../services/format/ports.ts'
-import { addressesOf } from '../../services/model/port.ts'
+import { addressesOf } from '../../services/net/port.ts'
 import { choice, csvFields } from './values.ts'
 
 const PORT_MAX = 65_535

@@ -1,9 +1,9 @@
-import type { Schedule } from '../../proto/index.ts'
-import { CATCH_UPS, OVERLAPS } from '../../services/schedule/enum-names.ts'
+import { make } from '../../proto/codec.ts'
+import { type Schedule, v1 } from '../../proto/index.ts'
+import { SCHEDULE_FIELDS } from '../../services/spec/service-fields.ts'
 import { usage } from '../failure.ts'
-import { flagOf, type Flags } from '../spec/flags.ts'
-
-const SETTINGS = ['timezone', 'overlap', 'catchUp', 'deadline']
+import { applyFieldFlags, givenFlags } from '../spec/field-flag.ts'
+import type { Flags } from '../spec/flags.ts'
 
 /**
  * Applies `--schedule` and its related flags. `--schedule none` removes the schedule.
@@ -12,15 +12,10 @@ const SETTINGS = ['timezone', 'overlap', 'catchUp', 'deadline']
 export function scheduleOf(before: Schedule | null, flags: Flags): Schedule | null {
   const cron = flags.text('schedule')
   if (cron === 'none') return null
-  const given = SETTINGS.find(name => flags.has(name))
-  if (cron === undefined && given === undefined) return before
-  if (cron === undefined && before === null)
-    throw usage(`${flagOf(given ?? '')} requires --schedule`)
-  return {
-    cron: cron ?? before?.cron ?? '',
-    timeZone: flags.text('timezone') ?? before?.timeZone ?? '',
-    overlap: flags.choice('overlap', OVERLAPS) ?? before?.overlap ?? 0,
-    catchUp: flags.choice('catchUp', CATCH_UPS) ?? before?.catchUp ?? 0,
-    deadlineMs: flags.durationMs('deadline') ?? before?.deadlineMs ?? 0,
-  }
+  const [given] = givenFlags(SCHEDULE_FIELDS, flags)
+  if (given === undefined) return before
+  if (cron === undefined && before === null) throw usage(`${given} requires --schedule`)
+  const schedule = { ...(before ?? make(v1.Schedule, {})) }
+  applyFieldFlags(SCHEDULE_FIELDS, schedule, flags)
+  return schedule
 }

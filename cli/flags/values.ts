@@ -63,14 +63,6 @@ export function parseTime(flag: string, text: string, nowMs: number): number {
   return nowMs - read(flag, text, parseLongDurationMs)
 }
 
-export function ratio(flag: string, text: string): number {
-  const value = Number(text)
-  if (text.trim() === '' || !(value >= 0 && value <= 1)) {
-    throw usage(`${flag}: "${text}" is not a number between 0 and 1`)
-  }
-  return value
-}
-
 /**
  * Returns the index of `text` in `choices`, ignoring case. Callers list the choices in the order of
  * the protobuf enum, so the index is the enum value.

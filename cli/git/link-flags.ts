@@ -100,7 +100,7 @@ async function variables(
     const bytes = sops.decrypt(path, stored)
     const options = { earlier: loaded, quotesInput: bytes === stored }
     try {
-      const { values, unset } = parseDotEnv(decodeText(bytes, options), context.env, options)
+      const { values, unset } = parseDotEnv(decodeText(bytes), context.env, options)
       for (const [name, value] of values) loaded.set(name, value)
       for (const name of unset)
         context.stderr.write(`Warning: ${path}: ${name} is not set, and is left empty\n`)

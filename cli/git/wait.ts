@@ -8,10 +8,10 @@ import {
   GitState,
   WaitReason,
 } from '../../proto/index.ts'
-import { hasCode, ignoreCodes } from '../../runtime/errors.ts'
+import { hasCode } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { attemptResult, shortCommit } from '../../services/git/link-text.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { throwLast } from '../commands/each.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
@@ -22,7 +22,7 @@ import { poll, waitLimitMs } from '../wait/poll.ts'
 import { watchText } from '../wait/watch.ts'
 import { readLink } from './api.ts'
 import { AttemptPrinter } from './printer.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { WaitReporter } from '../wait/reporter.ts'
 
 const POLL_MS = 300
@@ -58,9 +58,7 @@ export async function waitForAttempt(
   let announced: number | undefined
   const attempt = await poll(context, polling, async () => {
     const { link, migrating, wait } = (await read()) ?? {}
-    const facts = { subject: migrating ?? '', service: name }
-    // A manager of 0.5 returns only the name.
-    if (migrating) waits.announce(wait ?? waitOf(WaitReason.WAIT_GIT_MIGRATION, facts))
+    if (migrating && wait) waits.announce(wait)
     else if (!wait && link?.attempt?.watched && flags.waitWatch)
       waits.observe(waitOf(WaitReason.WAIT_WATCH, { subject: name }))
     else waits.observe(wait)
@@ -98,10 +96,8 @@ async function endedAttempt(
   next: readonly string[],
 ): Promise<GitAttempt> {
   const pinned = requested.pin?.commit ?? ''
-  const listed = await api.control
-    .listGitAttempts({ stack: nameOf(requested) })
-    .catch(ignoreCodes('Unimplemented'))
-  const own = listed?.attempts.find(
+  const { attempts } = await api.control.listGitAttempts({ stack: nameOf(requested) })
+  const own = attempts.find(
     ({ commit, generation }) => generation >= requested.generation && commit.startsWith(pinned),
   )
   if (own && own.state > GitState.GIT_ROLLING_OUT && own.state !== GitState.GIT_CANCELLED)

@@ -1,10 +1,10 @@
 import type { Node, Task } from '../../proto/index.ts'
-import { identifies, SHORT_ID_LENGTH } from '../../services/model/id-reference.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { identifies, SHORT_ID_LENGTH } from '../../services/kinds/id-reference.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { isUnreachable } from '../../services/status/replicas.ts'
 import { Failure } from '../failure.ts'
 import { didYouMean } from '../suggest.ts'
-import { taskLabel } from '../../services/model/task.ts'
+import { taskLabel } from '../../services/task/task.ts'
 
 /** Shortens an ID for listings. */
 export function shortId(id: string, noTrunc = false): string {

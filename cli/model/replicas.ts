@@ -1,6 +1,6 @@
 import type { Service, Task } from '../../proto/index.ts'
-import { nodeName } from '../../services/model/object-names.ts'
-import { holdsResources, isDesired } from '../../services/model/task.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
+import { holdsResources, isDesired } from '../../services/task/task.ts'
 import { isUnreachable, type NodesById, type ReplicaCount } from '../../services/status/replicas.ts'
 import { elapsedText } from '../output/ago.ts'
 import { shortId } from './lookup.ts'

@@ -1,11 +1,11 @@
 import type { Node, Revision } from '../../proto/index.ts'
 import { pluralize } from '../../services/format/counted.ts'
-import { imageText } from '../../services/format/image.ts'
+import { imageOriginText, imageText } from '../../services/format/image.ts'
 import { writerName } from '../../services/format/writer.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { shortCheckpointId } from '../../services/model/checkpoint.ts'
-import { DEPLOY_STATES, resultText } from '../../services/model/deploy-outcome.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { shortCheckpointId } from '../../services/data/checkpoint.ts'
+import { DEPLOY_STATES, resultText } from '../../services/release/deploy-outcome.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { changesBetween } from '../../services/spec/revision-changes.ts'
 import { Failure, usage } from '../failure.ts'
 import { ago } from '../output/ago.ts'
@@ -46,7 +46,8 @@ export function pairOf(
   [from, to]: readonly [string | undefined, string | undefined],
 ): readonly [Revision, Revision] {
   const find = (text: string | undefined, position: number): Revision => {
-    const number = text === undefined ? revisions.at(position)?.number : revisionNumber(text)
+    const number =
+      text === undefined ? revisions.at(position)?.number : revisionNumber(text, kind, name)
     const found = revisions.find(revision => revision.number === number)
     if (found) return found
     throw new Failure(
@@ -61,7 +62,7 @@ export function pairOf(
 /**
  * Returns the columns of a revision list.
  * @param kind only services have an image column, and only stacks have an outcome column
- * @param revisions decide whether the table needs columns for commits and checkpoints
+ * @param revisions decide which of the optional columns the table needs
  */
 export function revisionFields(
   noTrunc: boolean,
@@ -92,6 +93,12 @@ export function revisionFields(
       inTable: ({ revision: { commit = '' } }) => (noTrunc ? commit : shortCommit(commit)),
     },
     {
+      name: 'ImagesFrom',
+      header: 'IMAGES FROM',
+      hidden: !revisions.some(({ imagesFrom }) => imagesFrom),
+      value: ({ revision }) => imageOriginText(revision.imagesFrom),
+    },
+    {
       name: 'Checkpoint',
       hidden: !revisions.some(checkpointText),
       value: ({ revision }) => checkpointText(revision),
@@ -109,7 +116,7 @@ export function revisionFields(
       value: ({ revision: { outcome } }) => (outcome ? DEPLOY_STATES[outcome.state] : ''),
     },
   ]
-  const omitted = kind === 'service' ? ['Outcome', 'Commit', 'Checkpoint'] : ['Image']
+  const omitted = kind === 'service' ? ['Outcome', 'Commit', 'ImagesFrom', 'Checkpoint'] : ['Image']
   return fields.filter(({ name }) => !omitted.includes(name))
 }
 
@@ -123,11 +130,11 @@ function checkpointText({ checkpointId, restoredCheckpointId }: Revision): strin
  * Parses a revision number.
  * @throws Failure (usage) unless the value is a positive integer
  */
-export function revisionNumber(text: string): number {
+export function revisionNumber(text: string, kind: 'service' | 'stack', name: string): number {
   const number = Number(text)
   if (/^\d+$/.test(text) && number > 0 && number < 2 ** 32) return number
   throw usage(
     `${text} is not a valid revision number`,
-    'list revisions with skein service history SERVICE or skein stack history STACK',
+    `list revisions with skein ${kind} history ${name}`,
   )
 }

@@ -8,15 +8,15 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { isJob } from '../../services/model/service.ts'
-import { isRunnable, isTerminal, observedState } from '../../services/model/task.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { isJob } from '../../services/service/service.ts'
+import { isRunnable, isTerminal, observedState } from '../../services/task/task.ts'
 import { Failure } from '../failure.ts'
 import { ago, elapsedText } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
 import { NodeNameLookup } from './lookup.ts'
 import { errorLine } from '../../services/logs/crash-output.ts'
-import { waitCause, waitOf } from '../../services/model/wait.ts'
+import { waitCause, waitOf } from '../../services/wait/wait.ts'
 
 export interface RunRow {
   readonly run: JobRun
@@ -87,23 +87,14 @@ function hasExitCode(run: JobRun): boolean {
   return run.exitCode !== 0 || run.result === JobResult.RUN_COMPLETE
 }
 
-/**
- * Returns the columns of a job run list. `--format` still prints the values `by hand` and `runs`,
- * because scripts written for earlier releases rely on them.
- */
+/** Returns the columns of a job run list. */
 export function runFields(noTrunc: boolean): readonly ListField<RunRow>[] {
-  const due = ({ run }: RunRow, manual: string): string =>
-    run.dueAtMs === 0 ? manual : timestamp(run.dueAtMs)
   return [
     { name: 'Run', value: ({ run }) => (run.startedAtMs === 0 ? '' : String(run.iteration)) },
-    { name: 'Due', value: row => due(row, 'by hand'), inTable: row => due(row, 'manual') },
+    { name: 'Due', value: ({ run }) => (run.dueAtMs === 0 ? 'manual' : timestamp(run.dueAtMs)) },
     { name: 'Started', value: row => row.started },
     { name: 'Took', value: row => row.took },
-    {
-      name: 'Result',
-      value: row => row.result.replace(/^running\b/, 'runs'),
-      inTable: row => row.result,
-    },
+    { name: 'Result', value: row => row.result },
     { name: 'ExitCode', value: ({ run }) => (hasExitCode(run) ? String(run.exitCode) : '') },
     { name: 'Node', value: row => row.node },
     {

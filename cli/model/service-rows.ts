@@ -4,16 +4,17 @@ import type { DockerFilters } from '../../services/docker/filters.ts'
 import { imageText } from '../../services/format/image.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { servicePortsText } from '../../services/format/ports.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { modeName } from '../../services/model/service.ts'
-import { isDesired, isServing } from '../../services/model/task.ts'
-import { hasFailedRevision } from '../../services/model/working-revision.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { modeName } from '../../services/service/service.ts'
+import { isDesired, isServing } from '../../services/task/task.ts'
+import { hasFailedRevision } from '../../services/release/working-revision.ts'
 import { countReplicas } from '../../services/status/replicas.ts'
-import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
+import { matchExact, matchPrefix, requireValidValues } from '../filters.ts'
 import type { ListField } from '../output/list.ts'
 import { shortId } from './lookup.ts'
-import { replicaDetail, replicasText, autoscaleDetail } from './replicas.ts'
-import { nextRunText } from './schedule-text.ts'
+import { autoscaleDetail, replicaDetail, replicasText } from './replicas.ts'
+import { humanDuration } from '../../services/format/duration.ts'
+import { nextRunMs } from '../../services/schedule/ticks.ts'
 
 const MODES = ['replicated', 'global', 'replicated-job', 'global-job']
 export const SERVICE_FILTERS = ['id', 'label', 'mode', 'name'] as const
@@ -92,4 +93,11 @@ export function serviceFields(noTrunc: boolean): readonly ListField<ServiceListR
     { name: 'Image', value: row => imageOf(row.service.spec?.task), inTable: row => row.images },
     { name: 'Ports', value: row => servicePortsText(row.service.endpoint?.ports ?? []) },
   ]
+}
+
+/** Formats the next run, e.g. ` · next run in 3 hours`. Empty if there is no schedule. */
+function nextRunText(service: Service, nowMs: number): string {
+  const nextMs = nextRunMs(service)
+  if (nextMs === undefined) return ''
+  return ` · next run in ${humanDuration(Math.max(0, nextMs - nowMs)).toLowerCase()}`
 }

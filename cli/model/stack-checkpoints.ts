@@ -1,8 +1,8 @@
 // What the checkpoints of a service's stack mean for that service.
 import type { Checkpoint, Service } from '../../proto/index.ts'
 import { ignoreCodes } from '../../runtime/errors.ts'
-import { STACK_LABEL } from '../../services/model/compose-project.ts'
-import { dataRollbackCommand } from '../../services/model/rollback-command.ts'
+import { STACK_LABEL } from '../../services/project/compose-project.ts'
+import { dataRollbackCommand } from '../../services/release/rollback-command.ts'
 import type { Api } from '../connection.ts'
 
 export interface ServiceCheckpoints {
@@ -12,13 +12,8 @@ export interface ServiceCheckpoints {
   readonly restoring?: Checkpoint | undefined
 }
 
-/** A stack may exist only as labels, and an earlier release has no checkpoints. */
-const unlessNone = ignoreCodes(
-  'NotFound',
-  'FailedPrecondition',
-  'Unimplemented',
-  'PermissionDenied',
-)
+/** A stack may exist only as labels. */
+const unlessNone = ignoreCodes('NotFound', 'FailedPrecondition', 'PermissionDenied')
 
 export async function checkpointsOf(api: Api, service: Service): Promise<ServiceCheckpoints> {
   const name = service.spec?.annotations?.labels[STACK_LABEL]

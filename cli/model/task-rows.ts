@@ -2,15 +2,15 @@ import { type Node, type Task, TaskState } from '../../proto/index.ts'
 import type { DockerFilters } from '../../services/docker/filters.ts'
 import { imageText } from '../../services/format/image.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
-import { crashLoopText } from '../../services/model/crash.ts'
-import { shutdownDelayText } from '../../services/model/task-shutdown.ts'
+import { crashLoopText } from '../../services/task/crash.ts'
+import { shutdownDelayText } from '../../services/task/shutdown.ts'
 import {
   isStandalone,
   isTerminal,
   observedState,
   stateName,
   taskName,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { requireValidValues, matchExact, matchPrefix } from '../filters.ts'
 import { ago } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
@@ -18,7 +18,7 @@ import { ellipsis } from '../output/table.ts'
 import { newestFirst } from '../wait/view.ts'
 import { NodeNameLookup, shortId } from './lookup.ts'
 import { taskPortsText } from '../../services/format/ports.ts'
-import { capitalize, taskStateText } from '../../services/model/enum-names.ts'
+import { capitalize, taskStateText } from '../../services/kinds/enum-names.ts'
 
 export const TASK_FILTERS = ['id', 'name', 'node', 'desired-state'] as const
 /**

@@ -1,6 +1,10 @@
 import type { Service } from '../../proto/index.ts'
-import { autoscaleText, decisionText, resumeCommand } from '../../services/model/autoscale-text.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import {
+  autoscaleText,
+  decisionText,
+  resumeCommand,
+} from '../../services/service/autoscale-text.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import { ago } from './ago.ts'
 
 const DECISIONS_SHOWN = 3

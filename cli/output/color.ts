@@ -1,4 +1,4 @@
-import picocolors from 'picocolors'
+import { styleText } from 'node:util'
 
 /** Functions that colour a string, or return it unchanged if colour is disabled. */
 export interface Paint {
@@ -28,12 +28,15 @@ export function wantsColor(
 }
 
 export function paint(enabled: boolean): Paint {
-  const colors = picocolors.createColors(enabled)
+  const styled =
+    (style: Parameters<typeof styleText>[0]) =>
+    (text: string): string =>
+      enabled ? styleText(style, text, { validateStream: false }) : text
   return {
-    good: colors.green,
-    bad: colors.red,
-    busy: colors.yellow,
-    dim: colors.dim,
-    bold: colors.bold,
+    good: styled('green'),
+    bad: styled('red'),
+    busy: styled('yellow'),
+    dim: styled('dim'),
+    bold: styled('bold'),
   }
 }

@@ -4,7 +4,7 @@ import {
   isHealthyManager,
   tolerance,
   toleranceText,
-} from '../../services/model/quorum.ts'
+} from '../../services/node/quorum.ts'
 import { humanDuration } from '../../services/format/duration.ts'
 import { bytesText } from './pretty.ts'
 import { table } from './table.ts'
@@ -102,7 +102,7 @@ export function groupText(group: GroupObject, nowMs: number): string {
   const upgrade = group.UpgradeToFinish
     ? [
         'All managers are running a newer release. To enable its new features, run: skein upgrade --finish',
-        'Until then, you can still downgrade to the previous release.',
+        'Until then, you can still downgrade.',
       ]
     : []
   return [

@@ -3,9 +3,9 @@ import {
   type BrokenPath,
   brokenPathRemedy,
   brokenPathText,
-} from '../../services/model/broken-paths.ts'
-import { nodeAddress } from '../../services/model/node.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+} from '../../services/net/broken-paths.ts'
+import { nodeAddress } from '../../services/node/node.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { formatNanoCpus } from '../../services/resource/parse.ts'
 import {
   availabilityName,
@@ -13,7 +13,7 @@ import {
   nodeStateName,
   reachabilityName,
   roleName,
-} from '../../services/model/enum-names.ts'
+} from '../../services/kinds/enum-names.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { bytesText, mapEntries, pretty } from './pretty.ts'
 

@@ -1,24 +1,24 @@
-import {
-  ClientIp,
-  type Port,
-  type Resources,
-  type Service,
-  type UpdateConfig,
-} from '../../proto/index.ts'
+import { ClientIp, type Port, type Resources, type Service } from '../../proto/index.ts'
 import { clientIpName, protocolName, publishModeName } from '../../services/format/ports.ts'
-import { specDrainWaitMs } from '../../services/model/task-shutdown.ts'
-import { phaseTexts } from '../../services/model/rollout.ts'
-import { modeName, desiredReplicas } from '../../services/model/service.ts'
+import { specDrainWaitMs } from '../../services/task/shutdown.ts'
+import { phaseTexts } from '../../services/release/rollout.ts'
+import { modeName, desiredReplicas } from '../../services/service/service.ts'
 import { formatDuration, formatNanoCpus } from '../../services/resource/parse.ts'
-import { MOUNT_TYPES, capitalize, updateStateName } from '../../services/model/enum-names.ts'
+import { MOUNT_TYPES, capitalize, updateStateName } from '../../services/kinds/enum-names.ts'
 import { timestamp } from '../../services/docker/json.ts'
 import { PHASES } from '../../services/docker/swarm/enum-names.ts'
-import { CATCH_UPS, OVERLAPS } from '../../services/schedule/enum-names.ts'
 import { bytesText, type PrettyEntry, mapEntries, pretty } from './pretty.ts'
 import { routeSummary } from '../../services/routes/describe.ts'
 import { routeId } from '../../services/routes/identity.ts'
 import { nextRunMs } from '../../services/schedule/ticks.ts'
-import { autoscaleText, decisionText } from '../../services/model/autoscale-text.ts'
+import { autoscaleText, decisionText } from '../../services/service/autoscale-text.ts'
+import { prettyFields } from '../../services/spec/field-table.ts'
+import {
+  PLACEMENT_FIELDS,
+  SCHEDULE_FIELDS,
+  SERVICE_FIELDS,
+  UPDATE_FIELDS,
+} from '../../services/spec/service-fields.ts'
 
 /**
  * Formats the output of `service inspect --pretty`.
@@ -72,14 +72,14 @@ export function prettyService(service: Service, networkName: (id: string) => str
           'Preferences',
           spec.task?.placement?.preferences.map(p => `spread=${p.spread}`).join(', '),
         ],
-        ['Max Replicas Per Node', spec.task?.placement?.maxReplicasPerNode || undefined],
+        ...prettyFields(PLACEMENT_FIELDS, spec.task?.placement),
       ],
     ],
-    ['Priority', spec.priority],
+    ...prettyFields(SERVICE_FIELDS, spec),
     ['Drain wait', formatDuration(specDrainWaitMs(spec))],
     ['Rebalance', spec.rebalance === null ? undefined : spec.rebalance.auto ? 'auto' : 'off'],
-    ['UpdateConfig', updateEntries(spec.update)],
-    ['RollbackConfig', updateEntries(spec.rollback)],
+    ['UpdateConfig', prettyFields(UPDATE_FIELDS, spec.update)],
+    ['RollbackConfig', prettyFields(UPDATE_FIELDS, spec.rollback)],
     [
       'ContainerSpec',
       [
@@ -139,14 +139,12 @@ function autoscaleEntries({ spec, scaling }: Service): readonly PrettyEntry[] {
 function scheduleEntries(service: Service): readonly PrettyEntry[] {
   const schedule = service.spec?.schedule
   if (!schedule) return []
-  const { cron, timeZone, overlap, catchUp, deadlineMs } = schedule
+  const { cron, timeZone } = schedule
   return [
     ['Times', cron],
     ['Time zone', timeZone || 'UTC'],
     ['Next run', timestamp(nextRunMs(service) ?? 0)],
-    ['Overlap', OVERLAPS[overlap]],
-    ['Catch up', CATCH_UPS[catchUp]],
-    ['Deadline', deadlineMs === 0 ? undefined : formatDuration(deadlineMs)],
+    ...prettyFields(SCHEDULE_FIELDS, schedule),
   ]
 }
 
@@ -158,16 +156,4 @@ function portEntry({ target, protocol, published, mode, hostIp, clientIp }: Port
   const where = hostIp === '' ? `${published}` : `${hostIp}:${published}`
   const seen = clientIp === ClientIp.PRESERVE ? '' : `, client_ip=${clientIpName(clientIp)}`
   return [`${target}/${protocolName(protocol)}`, `${where} (${publishModeName(mode)}${seen})`]
-}
-
-function updateEntries(config: UpdateConfig | null): readonly PrettyEntry[] {
-  if (config === null) return []
-  return [
-    ['Parallelism', config.parallelism],
-    ['Delay', config.delayMs === 0 ? undefined : formatDuration(config.delayMs)],
-    ['On failure', ['pause', 'continue', 'rollback'][config.failureAction]],
-    ['Monitoring Period', formatDuration(config.monitorMs)],
-    ['Max failure ratio', config.maxFailureRatio],
-    ['Update order', config.order === 1 ? 'start-first' : 'stop-first'],
-  ]
 }

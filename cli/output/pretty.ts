@@ -1,4 +1,5 @@
 import { sanitizeLine } from '../../runtime/text.ts'
+import { scaledSize } from '../../services/format/size.ts'
 import { width } from './table.ts'
 
 /** A label with its value, or a heading with nested entries. */
@@ -29,14 +30,8 @@ export function pretty(entries: readonly PrettyEntry[], indent = ''): string {
 
 /** Formats a size in binary units, such as `512MiB`. */
 export function bytesText(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
-  let value = bytes
-  let unit = 0
-  while (value >= 1024 && unit < units.length - 1) {
-    value /= 1024
-    unit++
-  }
-  return `${Number(value.toPrecision(4))}${units[unit] ?? ''}`
+  const { value, unit } = scaledSize(bytes, 1_024, ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'])
+  return `${Number(value.toPrecision(4))}${unit}`
 }
 
 export function mapEntries(

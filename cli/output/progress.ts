@@ -1,6 +1,6 @@
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { CommandContext, Stream } from '../context.ts'
-import { clockText } from './ago.ts'
+import { clockText, elapsedText } from './ago.ts'
 import { ellipsis, linesText, width } from './table.ts'
 import type { ConvergenceProgress as ServiceProgress } from '../wait/converge.ts'
 import type { SlotProgressLine, StatusMark } from '../wait/lines.ts'
@@ -49,13 +49,19 @@ export function canRedraw({
 }
 
 /** A passing state that lasts this long is a wait, such as a slow pull. */
-const PASSING_MS = 10_000
+export const PASSING_MS = 10_000
+/** A brief display reports an unfinished operation at least this often. */
+const SILENCE_MS = 60_000
 
-/** A display for CI logs, which prints changes of state, waits and errors. */
+/**
+ * A display for CI logs, which prints changes of state, waits and errors. A brief command omits
+ * the states that pass quickly, and those of tasks that are ready.
+ */
 class PlainDisplay implements Display {
   readonly #context: CommandContext
   readonly #last = new Map<string, string>()
   readonly #seen = new Map<string, { readonly text: string; readonly sinceMs: number }>()
+  readonly #times = new Map<string, { readonly startMs: number; printedMs: number }>()
 
   constructor(context: CommandContext) {
     this.#context = context
@@ -63,12 +69,26 @@ class PlainDisplay implements Display {
 
   show(key: string, reported: DisplayedProgress): void {
     const progress = sanitizeProgress(reported)
-    if (progress.note !== '') this.#line(`${key}/`, `${progress.name}: ${progress.note}`)
-    for (const line of progress.lines) {
-      const [slot, text] = [`${key}/${line.name}`, `${line.name} ${line.text}`]
-      const ageMs = this.#ageMs(slot, text)
-      if (!line.isPassing || ageMs >= PASSING_MS) this.#line(slot, text)
+    const { name, note, isNotePassing, lines } = progress
+    const { isBrief, clock } = this.#context
+    const nowMs = clock.monotonic()
+    const times = this.#times.getOrInsert(key, { startMs: nowMs, printedMs: nowMs })
+    const report = (slot: string, text: string, isPassing = false): void => {
+      const isDue = this.#ageMs(slot, text) >= PASSING_MS || !isPassing
+      if (!isDue || text === '' || this.#last.get(slot) === text) return
+      this.#last.set(slot, text)
+      times.printedMs = nowMs
+      this.print(text)
     }
+    report(`${key}/`, note && `${name}: ${note}`, isBrief && isNotePassing)
+    for (const line of lines) {
+      // A note already says why the tasks of a service are waiting.
+      const isImplied = line.mark === 'good' || (line.mark === 'wait' && note !== '')
+      const text = isBrief && isImplied ? '' : `${line.name} ${line.text}`
+      report(`${key}/${line.name}`, text, line.isPassing)
+    }
+    if (isBrief && nowMs - times.printedMs >= SILENCE_MS && !isFinished(progress))
+      report(key, pendingText(progress, nowMs - times.startMs))
   }
 
   print(text: string): void {
@@ -78,6 +98,7 @@ class PlainDisplay implements Display {
   end(): void {
     this.#last.clear()
     this.#seen.clear()
+    this.#times.clear()
   }
 
   /** Returns how long the slot has been in this state. */
@@ -87,12 +108,15 @@ class PlainDisplay implements Display {
     this.#seen.set(slot, { text, sinceMs: nowMs })
     return 0
   }
+}
 
-  #line(key: string, text: string): void {
-    if (this.#last.get(key) === text) return
-    this.#last.set(key, text)
-    this.print(text)
-  }
+function isFinished({ running, wanted, note, lines }: DisplayedProgress): boolean {
+  return running >= wanted && note === '' && lines.every(({ mark }) => mark === 'good')
+}
+
+function pendingText({ name, running, wanted, note }: DisplayedProgress, ms: number): string {
+  const count = wanted > 1 ? ` (${running} of ${wanted})` : ''
+  return `${name}: still in progress after ${elapsedText(ms)}${count}${note && `: ${note}`}`
 }
 
 /**
@@ -149,6 +173,7 @@ class TtyDisplay implements Display {
   #draw(): void {
     const { stderr } = this.#context
     const lines = [...this.#shown.values()]
+      .filter(progress => !this.#context.isBrief || !isFinished(progress))
       .flatMap(progress => blockOf(progress, this.#context, this.#shown.size))
       .map(line => (width(line) < stderr.columns ? line : ellipsis(line, stderr.columns - 1)))
     const text = linesText(lines)

@@ -1,7 +1,7 @@
 import type { RecoverResponse, RestoreResponse } from '../../proto/index.ts'
 import { ago } from './ago.ts'
 import { pluralize } from '../../services/format/counted.ts'
-import { RESTORE_HOLD_LABEL } from '../../services/model/wait-reasons.ts'
+import { RESTORE_HOLD_LABEL } from '../../services/wait/reasons.ts'
 
 /**
  * Describes what is preserved and what may be lost when the cluster is recovered from a single

@@ -1,3 +1,5 @@
+import stringWidth from './string-width.cjs'
+
 /**
  * As in Docker, each column is at least this wide, and every column except the last is followed by
  * GAP spaces.
@@ -36,23 +38,15 @@ export function linesText(lines: readonly string[]): string {
   return lines.map(line => `${line}\n`).join('')
 }
 
-const WIDE =
-  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}\u{20000}-\u{3fffd}]/u
-const COMBINING = /\p{Mn}|\p{Cf}/u
-/** Matches the ANSI colour codes that picocolors emits. */
+/** Matches the ANSI colour codes of color.ts. */
 const COLOR = new RegExp(`${String.fromCodePoint(27)}\\[[0-9;]*m`, 'g')
+const NARROW = /^[\x20-\x7e…→]*$/
 
-/**
- * Returns the display width of a string in terminal columns. Wide characters occupy two columns.
- * Combining marks and colour codes occupy none.
- */
+/** Returns the display width of a string in terminal columns. Colour codes occupy none. */
 export function width(text: string): number {
-  if (/^[\x20-\x7e]*$/.test(text)) return text.length
-  let columns = 0
-  for (const character of text.replace(COLOR, '')) {
-    columns += COMBINING.test(character) ? 0 : WIDE.test(character) ? 2 : 1
-  }
-  return columns
+  if (NARROW.test(text)) return text.length
+  const plain = text.replace(COLOR, '')
+  return NARROW.test(plain) ? plain.length : stringWidth(plain)
 }
 
 /** Truncates a string to `columns`, ending it with `…` if anything was removed. */
@@ -60,7 +54,7 @@ export function ellipsis(text: string, columns: number): string {
   if (width(text) <= columns) return text
   let cut = ''
   for (const character of text) {
-    if (width(cut) + width(character) > columns - 1) break
+    if (width(cut + character) > columns - 1) break
     cut += character
   }
   return `${cut}…`

@@ -13,7 +13,7 @@ import type { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
 import { DEFAULT_TIMEOUT_MS, poll, type Polling } from '../wait/poll.ts'
 import { moveText, planLines } from './plan.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { reporterFor } from '../wait/reporter.ts'
 import { namesText } from '../../services/format/counted.ts'
 

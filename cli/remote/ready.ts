@@ -6,9 +6,9 @@ import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { expiryExit, poll, type Polling } from '../wait/poll.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { WaitReporter } from '../wait/reporter.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 
 const POLL_MS = 500
 

@@ -1,5 +1,6 @@
 // Runs shell scripts as root on this host or, over SSH, on another one.
 import { withProgramCheck } from '../../runtime/shell-script.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 
@@ -19,9 +20,6 @@ export interface Shell {
 export function sshTo(ssh: string, target: string): Shell {
   return { name: target, argv: [...ssh.split(' ').filter(Boolean), target] }
 }
-
-/** Quotes an argument for the remote shell. */
-export const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`
 
 /** Runs the script in $0 as root. sudo cannot prompt, because standard input carries data. */
 const AS_ROOT = `[ "$(id -u)" != 0 ] || exec sh -c "$0"
@@ -45,13 +43,15 @@ export function asRoot(
   script: string,
   variables: ScriptVariables = {},
 ): readonly [string, ...string[]] {
-  const assignments = Object.entries(variables).map(([name, value]) => `${name}=${quoted(value)}`)
+  const assignments = Object.entries(variables).map(
+    ([name, value]) => `${name}=${shellQuote(value)}`,
+  )
   const lines = [PATH, OWN_DAEMON, ...assignments, withProgramCheck(script)]
   const [program = 'ssh', ...args] = argv
   return [
     program,
     ...args,
-    `sh -c ${quoted(withProgramCheck(AS_ROOT))} ${quoted(lines.join('\n'))}`,
+    `sh -c ${shellQuote(withProgramCheck(AS_ROOT))} ${shellQuote(lines.join('\n'))}`,
   ]
 }
 

@@ -1,28 +1,33 @@
-import { v1 } from '../../proto/index.ts'
+import { PathMatch, v1, type WebRoute } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
 import { parseBytes, parseNanoCpus } from '../../services/resource/parse.ts'
 import { orderFields } from '../../services/spec/default-order.ts'
 import { defaultUpdate, monitorFields, taskWithDefaults } from '../../services/spec/defaults.ts'
-import { usage } from '../failure.ts'
+import { Failure, usage } from '../failure.ts'
 import { rebalanceConfig } from '../flags/rebalance.ts'
 import { applyRollout } from '../flags/rollout.ts'
 import { parseGeneric, parsePreference } from '../flags/container.ts'
 import { scheduleOf } from '../flags/schedule.ts'
-import { durationMs, pairs, ratio, read, wholeNumber } from '../flags/values.ts'
+import { pairs, read, wholeNumber } from '../flags/values.ts'
 import { applyContainer } from './container.ts'
 import { draftOf, type SpecDraft, type TaskDraft } from './draft.ts'
 import type { Flags } from './flags.ts'
 import { listed, mapped, replaceBy, without } from './lists.ts'
 import { applyEndpoint, applyNetworks } from './network.ts'
 import type { References } from './references.ts'
-import { applyRoutes } from './routes.ts'
 import { autoscaleOf } from '../flags/autoscale.ts'
-import { PRIORITY_MAX } from '../../services/model/priority.ts'
-
-export const RESTART_CONDITIONS = ['any', 'on-failure', 'none'] as const
-export const FAILURE_ACTIONS = ['pause', 'continue', 'rollback'] as const
-export const PLACEMENT_STRATEGIES = ['spread', 'binpack'] as const
-export const UPDATE_ORDERS = ['stop-first', 'start-first'] as const
+import { applyFieldFlags, givenFlags } from './field-flag.ts'
+import {
+  PLACEMENT_FIELDS,
+  RESTART_FIELDS,
+  ROLLBACK_FLAGS,
+  SERVICE_FIELDS,
+  UPDATE_FIELDS,
+} from '../../services/spec/service-fields.ts'
+import { ROUTE_LABEL } from '../../services/routes/derive.ts'
+import { routeId } from '../../services/routes/identity.ts'
+import { publishedTargets, withDefaultPort } from '../../services/routes/address.ts'
+import { parseRoute } from '../../services/routes/syntax.ts'
 
 /**
  * Applies the flags to a spec: a new spec for `service create`, or the current spec for `service
@@ -52,25 +57,16 @@ export function applyFlags(
   applyReplicas(spec, flags)
   applyUpdate(spec, flags, 'update')
   applyUpdate(spec, flags, 'rollback')
-  applyMotion(spec, flags)
-  applyPriority(spec, flags)
+  applyFieldFlags(SERVICE_FIELDS, spec, flags)
+  applyRebalance(spec, flags)
   applyRollout(spec, flags)
   spec.schedule = scheduleOf(spec.schedule ?? null, flags)
 }
 
-/** Applies `--drain-wait` and `--rebalance`. The value `default` clears the service's setting. */
-function applyMotion(spec: SpecDraft, flags: Flags): void {
-  const wait = flags.text('drainWait')
-  if (wait === 'default') delete spec.drainWaitMs
-  else if (wait !== undefined) spec.drainWaitMs = durationMs('--drain-wait', wait) ?? 0
+/** `--rebalance default` clears the service's setting. */
+function applyRebalance(spec: SpecDraft, flags: Flags): void {
   const isDefault = flags.text('rebalance') === 'default'
   spec.rebalance = isDefault ? null : rebalanceConfig(spec.rebalance ?? null, flags)
-}
-
-function applyPriority(spec: SpecDraft, flags: Flags): void {
-  const priority = flags.number('priority', -PRIORITY_MAX, PRIORITY_MAX)
-  if (priority === 0) delete spec.priority
-  else if (priority !== undefined) spec.priority = priority
 }
 
 function applyReplicas(spec: SpecDraft, flags: Flags): void {
@@ -137,14 +133,9 @@ function applyResources(task: TaskDraft, flags: Flags): void {
 function applyRestart(task: TaskDraft, flags: Flags): void {
   const restart = (task.restart ??=
     draftOf(taskWithDefaults({}).restart) ?? draftOf(make(v1.RestartPolicy, {})))
-  const condition = flags.choice('restartCondition', RESTART_CONDITIONS)
-  const maxAttempts = flags.number('restartMaxAttempts')
+  const { condition, maxAttempts } = applyFieldFlags(RESTART_FIELDS, restart, flags)
   if (condition !== undefined) delete restart.unlessCompleted
   if (condition !== undefined || maxAttempts !== undefined) delete restart.unlessFailed
-  restart.condition = condition ?? restart.condition
-  restart.delayMs = flags.durationMs('restartDelay') ?? restart.delayMs
-  restart.windowMs = flags.durationMs('restartWindow') ?? restart.windowMs
-  restart.maxAttempts = maxAttempts ?? restart.maxAttempts
 }
 
 function applyPlacement(task: TaskDraft, flags: Flags): void {
@@ -154,15 +145,14 @@ function applyPlacement(task: TaskDraft, flags: Flags): void {
     .map(text => parsePreference(text, '--placement-pref-rm').spread)
   const lists = [preferences, goneSpread, flags.removed('constraint'), flags.added('constraint')]
   const isRequested = lists.some(list => list.length > 0)
-  if (!isRequested && !flags.has('replicasMaxPerNode') && !flags.has('placementStrategy')) return
+  if (!isRequested && givenFlags(PLACEMENT_FIELDS, flags).length === 0) return
   const placement = (task.placement ??= draftOf(make(v1.Placement, {})))
   placement.constraints = listed(placement.constraints, flags, 'constraint')
   placement.preferences = [
     ...without('--placement-pref-rm', placement.preferences, goneSpread, entry => entry.spread),
     ...preferences,
   ]
-  placement.maxReplicasPerNode = flags.number('replicasMaxPerNode') ?? placement.maxReplicasPerNode
-  placement.strategy = flags.choice('placementStrategy', PLACEMENT_STRATEGIES) ?? placement.strategy
+  applyFieldFlags(PLACEMENT_FIELDS, placement, flags)
 }
 
 function applyLogDriver(task: TaskDraft, flags: Flags): void {
@@ -176,24 +166,43 @@ function applyLogDriver(task: TaskDraft, flags: Flags): void {
 }
 
 function applyUpdate(spec: SpecDraft, flags: Flags, kind: 'update' | 'rollback'): void {
-  const fields = ['Parallelism', 'Delay', 'Monitor', 'FailureAction', 'MaxFailureRatio', 'Order']
-  if (!fields.some(field => flags.has(`${kind}${field}`))) return
+  const table = kind === 'update' ? UPDATE_FIELDS : ROLLBACK_FLAGS
+  if (givenFlags(table, flags).length === 0) return
   if (spec.mode === 'replicatedJob' || spec.mode === 'globalJob') {
     throw usage('update and rollback configuration is not supported for jobs')
   }
   const config = (spec[kind] ??= draftOf(defaultUpdate()))
-  const actions = kind === 'update' ? FAILURE_ACTIONS : ['pause', 'continue']
-  config.parallelism = flags.number(`${kind}Parallelism`) ?? config.parallelism
-  config.delayMs = flags.durationMs(`${kind}Delay`) ?? config.delayMs
-  if (flags.has(`${kind}Monitor`)) {
+  const { monitorMs, order } = applyFieldFlags(table, config, flags)
+  if (monitorMs !== undefined) {
     delete config.monitorSet
-    Object.assign(config, monitorFields(flags.durationMs(`${kind}Monitor`)))
+    Object.assign(config, monitorFields(monitorMs))
   }
-  config.failureAction = flags.choice(`${kind}FailureAction`, actions) ?? config.failureAction
-  config.maxFailureRatio = flags.value(`${kind}MaxFailureRatio`, ratio) ?? config.maxFailureRatio
-  if (flags.has(`${kind}Order`)) {
+  if (order !== undefined) {
     delete config.defaultOrder
     delete config.orderSet
-    Object.assign(config, orderFields(flags.choice(`${kind}Order`, UPDATE_ORDERS)))
+    Object.assign(config, orderFields(order))
   }
+}
+
+/** Applies `--route`, `--route-add` and `--route-rm`. Apply the published ports first. */
+function applyRoutes(spec: SpecDraft, flags: Flags): void {
+  const targets = publishedTargets(spec.endpoint?.ports ?? [])
+  const flag = flags.has('routeAdd') ? '--route-add' : '--route'
+  const added = flags
+    .added('route')
+    .map(text => withDefaultPort(read(flag, text, parseRoute), targets))
+  const removed = flags.removed('route').map(text => removedId(spec.routes, text))
+  const kept = without('--route-rm', spec.routes, removed, routeId)
+  spec.routes = replaceBy(kept, draftOf(added), routeId)
+}
+
+/** An exact route can be removed by its host and path alone, unless another route has those. */
+function removedId(routes: readonly WebRoute[], text: string): string {
+  const given = read('--route-rm', text, parseRoute)
+  const ids = [text, routeId(given), routeId({ ...given, match: PathMatch.MATCH_EXACT })]
+  const [found = given] = ids.flatMap(id => routes.filter(route => routeId(route) === id))
+  if (!found.fromLabels) return routeId(found)
+  throw new Failure(
+    `--route-rm: route ${routeId(found)} is derived from a label or an environment variable; remove that instead, for example with --label-rm ${ROUTE_LABEL}`,
+  )
 }

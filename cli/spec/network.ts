@@ -1,6 +1,6 @@
 import { type Port, v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
-import { serviceOfMode } from '../../services/model/joined.ts'
+import { serviceOfMode } from '../../services/service/joined.ts'
 import { isIpv6Text } from '../../services/net/ipv6.ts'
 import { Failure } from '../failure.ts'
 import { parsePublish } from '../flags/port.ts'

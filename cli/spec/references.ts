@@ -1,5 +1,5 @@
 import type { Config, Network, Secret } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import { find, type NamedObject } from '../model/lookup.ts'
 import type { Flags } from './flags.ts'

@@ -4,7 +4,7 @@ import { applyFlags } from './apply.ts'
 import { draftOf } from './draft.ts'
 import type { Flags } from './flags.ts'
 import type { References } from './references.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
+import { desiredReplicas } from '../../services/service/service.ts'
 
 /**
  * Builds the spec for `service update` by applying the flags to the current spec.

@@ -1,3 +1,4 @@
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { shortName } from '../../services/spec/image.ts'
 import { usage } from '../failure.ts'
@@ -88,7 +89,7 @@ function dockerfileOf(build: ComposeBuild, readFile: (path: string) => Uint8Arra
   const paths = given.length > 0 ? given : ['Dockerfile', 'dockerfile'].map(inContext(build))
   for (const path of paths.filter(each => each.startsWith('/')))
     try {
-      return Buffer.from(readFile(path)).toString('utf8')
+      return decodeUtf8(readFile(path))
     } catch {
       continue
     }

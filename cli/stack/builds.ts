@@ -3,60 +3,137 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { BuiltImageIds } from '../../services/compose/deploy/local.ts'
-import type { ComposeBuild } from '../../services/compose/stack.ts'
+import type { BuildRecord } from '../../proto/index.ts'
 import { StatusError, hasCode, messageOf } from '../../runtime/errors.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
+import type { BuildResults, BuiltImageIds } from '../../services/compose/deploy/local.ts'
+import type { ComposeBuild } from '../../services/compose/stack.ts'
 import { IMAGE_ID_KEY } from '../../services/docker/buildkit/exported.ts'
+import { builtContentOf } from '../../services/docker/images/content.ts'
+import { findVersion } from '../../services/docker/images/version.ts'
+import { shortName } from '../../services/spec/image.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { shortName } from '../../services/spec/image.ts'
+import { buildUnattended, rememberImage } from '../git-deploy/builds.ts'
 import { baseNamesOf, imageNamesOf } from './build-order.ts'
 import { addTag, retainBuild } from './build-tags.ts'
 import { clusterImages } from './cluster-images.ts'
-import { writtenNames } from './image-names.ts'
-import type { ImagePlan } from './image-plan.ts'
+import { type StackBuild, writtenNames } from './image-names.ts'
+import type { ImagePlan, PlannedBuild } from './image-plan.ts'
+import type { BuildFlags, KeptImage } from './image-source.ts'
+import { summaryOf } from './inputs/compare.ts'
+import { withoutUnreadableData } from './inputs/unreadable.ts'
+import { runDocker } from './program-output.ts'
 
-/** @throws StatusError if a build fails */
+/**
+ * Runs the plan's builds, and gives the stack's names to the images that it will run.
+ * @throws StatusError if a build fails
+ */
 export async function runBuilds(
   context: CommandContext,
   api: Api,
-  { builds, unnamed }: ImagePlan,
-  { dryRun, push }: { readonly dryRun: boolean; readonly push: boolean },
-): Promise<BuiltImageIds> {
-  const built = new Map<string, string>()
-  if (!dryRun) for (const [name, id] of unnamed) await addTag(api, id, name)
-  for (const build of builds) {
-    if (dryRun) {
-      context.stdout.write(`Would build ${build.image} from ${build.context}\n`)
-      continue
-    }
-    const id = await buildImage(context, api, build)
+  plan: ImagePlan,
+  { dryRun, push, pull }: BuildFlags & { readonly dryRun: boolean },
+): Promise<BuildResults> {
+  const { attempt } = context
+  const ids = new Map<string, string>()
+  const records: BuildRecord[] = []
+  for (const planned of plan.builds) {
+    const because = planned.reason === undefined ? '' : `, because ${planned.reason}`
+    const what = `${planned.image} from ${planned.context}${because}`
+    // A brief deploy does not report the dry run with which it checks --fail-on.
+    if (!dryRun || !context.isBrief)
+      context.stdout.write(`${dryRun ? 'Would build' : 'Building'} ${what}\n`)
+    if (dryRun) continue
+    const build = pull ? await withFreshBases(context, api, planned, plan) : planned
+    const run = (): Promise<string> => buildImage(context, api, build)
+    const id = await (attempt ? buildUnattended(context, api, build.service, run) : run())
     await retainBuild(api, id, build.image)
-    for (const name of imageNamesOf(build)) built.set(name, id)
-    await requireOwnImages(api, built, baseNamesOf(build, context.readFileSync))
-    const { image, place } = build.declared
-    // The stack itself needs a declared name only for a push.
-    for (const name of writtenNames(build.declared))
-      await addTag(api, id, name).catch((error: unknown) => {
-        if ((push && name === image) || !hasCode(error, 'PermissionDenied')) throw error
-        context.stderr.write(
-          `Warning: ${place}: the stack runs this build as ${build.image}, but it cannot be tagged ${name}: ${messageOf(error)}\n`,
-        )
-      })
+    for (const name of imageNamesOf(build)) ids.set(name, id)
+    await requireOwnImages(api, ids, baseNamesOf(build, context.readFileSync))
+    if (build.isOnlyBase) continue
+    const image = await clusterImages(api).inspect(id)
+    const version = { id, content: image ? builtContentOf(image) : '', digest: '' }
+    records.push({ image: shortName(build.image), version, ...summaryOf(build.inputs) })
+    // A commit must not replace an image that others use under the declared name.
+    if (attempt) rememberImage(attempt, build.inputs, version)
+    else await addDeclaredNames(context, api, build, id, push === true)
     if (!push) continue
-    built.set(shortName(image), id)
-    await docker(context, api, ['push', image])
-    await requireOwnImages(api, built, [shortName(image)])
+    const declared = shortName(build.declared.image)
+    ids.set(declared, id)
+    context.stdout.write(`Pushing ${build.declared.image}\n`)
+    await docker(context, api, build.declared.image, ['push', build.declared.image])
+    await requireOwnImages(api, ids, [declared])
   }
-  return built
+  for (const [build, image] of plan.unnamed) {
+    if (attempt)
+      context.stdout.write(`Reusing ${build.image}, because its inputs have not changed\n`)
+    const id = dryRun ? image.version.id : await restoreNames(api, build, image)
+    // In a dry run, the leader would otherwise plan with the image that has the name.
+    if (image.name === 'other' || ids.has(shortName(build.image)))
+      for (const name of imageNamesOf(build)) ids.set(name, id)
+    if (image.inputs) {
+      const version = { ...image.version, id }
+      records.push({ image: shortName(build.image), version, ...summaryOf(image.inputs) })
+    }
+  }
+  // The leader would replace a promoted image with what was built only as a base.
+  for (const build of plan.builds)
+    if (build.isOnlyBase && !plan.unnamed.keys().some(({ image }) => image === build.image))
+      for (const name of imageNamesOf(build)) ids.delete(name)
+  return { ids, records, kept: plan.kept }
+}
+
+/** @returns the image's ID, which is that of a copy if a build has just replaced the original */
+async function restoreNames(api: Api, build: StackBuild, { version }: KeptImage): Promise<string> {
+  const id = (await findVersion(clusterImages(api), build.image, version))?.image.Id
+  if (id === undefined)
+    throw new StatusError('Unavailable', `no available node has image ${build.image}`)
+  for (const name of imageNamesOf(build)) await addTag(api, id, name)
+  await retainBuild(api, id, build.image)
+  return id
+}
+
+/** The stack itself needs a declared name only for a push. */
+async function addDeclaredNames(
+  context: CommandContext,
+  api: Api,
+  build: StackBuild,
+  id: string,
+  isPushed: boolean,
+): Promise<void> {
+  const { image, place } = build.declared
+  for (const name of writtenNames(build.declared))
+    await addTag(api, id, name).catch((error: unknown) => {
+      if ((isPushed && name === image) || !hasCode(error, 'PermissionDenied')) throw error
+      context.stderr.write(
+        `Warning: ${place}: the stack runs this build as ${build.image}, but it cannot be tagged ${name}: ${messageOf(error)}\n`,
+      )
+    })
+}
+
+/**
+ * BuildKit's `--pull` would also look for the stack's own builds in a registry. If the build uses
+ * one of those, its other bases are pulled beforehand instead.
+ */
+async function withFreshBases(
+  context: CommandContext,
+  api: Api,
+  build: PlannedBuild,
+  { ownNames }: ImagePlan,
+): Promise<PlannedBuild> {
+  const bases = new Set(baseNamesOf(build, context.readFileSync))
+  if (bases.isDisjointFrom(ownNames)) return { ...build, flags: [...build.flags, '--pull'] }
+  for (const name of bases.difference(ownNames))
+    if (name !== shortName('scratch')) await docker(context, api, name, ['pull', name])
+  return build
 }
 
 /**
  * `FROM` and a push accept only names, which a concurrent build can move to its own image.
  * @throws StatusError Aborted if one of the names no longer refers to the image built for it
  */
-export async function requireOwnImages(
+async function requireOwnImages(
   api: Api,
   built: BuiltImageIds,
   names: readonly string[],
@@ -73,17 +150,17 @@ export async function requireOwnImages(
  * @returns the image's ID on the builder
  * @throws StatusError if the build fails
  */
-export async function buildImage(
+async function buildImage(
   context: CommandContext,
   api: Api,
-  build: ComposeBuild,
+  planned: PlannedBuild,
 ): Promise<string> {
-  context.stdout.write(`Building ${build.image} from ${build.context}\n`)
   const directory = mkdtempSync(join(tmpdir(), 'skein-build-'))
   try {
+    const build = withoutUnreadableData(planned, planned.writtenPaths, directory)
     // With the containerd image store, `--iidfile` can report a digest that is not an image ID.
     const metadataFile = join(directory, 'metadata.json')
-    await docker(context, api, buildArguments(context, build, metadataFile), build)
+    await docker(context, api, build.image, buildArguments(context, build, metadataFile), build)
     const id = asObject(tryParseJson(readFileSync(metadataFile, 'utf8')))[IMAGE_ID_KEY]
     if (typeof id === 'string') return id
     throw new StatusError('Unknown', `the build did not report the ID of image ${build.image}`)
@@ -97,7 +174,7 @@ function buildArguments(
   build: ComposeBuild,
   metadataFile: string,
 ): readonly string[] {
-  const { progress } = context
+  const progress = context.isBrief ? 'auto' : context.progress
   return [
     'buildx',
     'build',
@@ -115,6 +192,7 @@ function buildArguments(
 async function docker(
   context: CommandContext,
   api: Api,
+  image: string,
   words: readonly string[],
   build?: ComposeBuild,
 ): Promise<void> {
@@ -132,6 +210,6 @@ async function docker(
       DOCKER_TLS: '',
       DOCKER_TLS_VERIFY: '',
     }
-    return context.showProgram('docker', words, { env, ...(input !== undefined && { input }) })
+    return runDocker(context, image, words, { env, ...(input !== undefined && { input }) })
   })
 }

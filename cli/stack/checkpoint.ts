@@ -9,7 +9,7 @@ import {
   sizeText,
   UNCOVERED_REASONS,
 } from '../../services/format/checkpoint.ts'
-import { shortCheckpointId } from '../../services/model/checkpoint.ts'
+import { shortCheckpointId } from '../../services/data/checkpoint.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'

@@ -16,7 +16,7 @@ import {
   restoreSummary,
   setAsideNotice,
 } from '../../services/format/checkpoint.ts'
-import { shortCheckpointId } from '../../services/model/checkpoint.ts'
+import { shortCheckpointId } from '../../services/data/checkpoint.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
@@ -24,9 +24,9 @@ import { Exit, Failure } from '../failure.ts'
 import { confirm, confirmedPlan } from '../output/confirm.ts'
 import { withDisplay } from '../output/progress.ts'
 import { linesText } from '../output/table.ts'
+import { requireSupportedLeader } from '../upgrade/leader-release.ts'
 import { type OperationState, waitForOperation } from '../wait/operation.ts'
 import { waitLimitMs } from '../wait/poll.ts'
-import { explainUnsupported, unsupported } from './checkpoint-support.ts'
 import { requireUnmarked } from './fail-on.ts'
 import { type ApplyFlags, awaitDeploy, printPlan } from './show-deploy.ts'
 
@@ -39,9 +39,9 @@ export async function rollBackWithData(
   const { name } = request
   const stack = shellQuote(name)
   const preview = await api.control.rollBackStack({ ...request, withData: true, dryRun: true })
+  requireSupportedLeader(preview, '--with-data')
   const plan = preview.checkpoint
-  // A 0.5 leader would roll back only the code.
-  if (plan?.action !== v1.CheckpointPlan.Action.RESTORE) throw unsupported()
+  if (!plan) throw new Failure(`the leader did not plan a restore of ${name}`)
   printPlan(context, name, preview, { ...flags, dryRun: true })
   if (flags.format === undefined)
     context.stdout.write(summaryText(restoreSummary(name, plan, context.clock.now())))
@@ -58,7 +58,7 @@ export async function rollBackWithData(
   const confirmed = { ...request, withData: true, checkpointId, revision }
   const begun = await api.control.rollBackStack({ ...confirmed, ...confirmedPlan(preview, flags) })
   const setAsideId = begun.checkpoint?.setAsideId
-  if (!setAsideId) throw unsupported()
+  if (!setAsideId) throw new Failure(`the leader did not begin a restore of ${name}`)
   if (flags.detach)
     return context.stdout.write(
       `${name} is being rolled back. To follow it, run: skein stack checkpoints ${stack}\n`,
@@ -74,7 +74,13 @@ export async function rollBackWithData(
   })
   try {
     const deployed = await deployedState(api, name, begun, nextRevision)
-    await awaitDeploy(context, api, name, deployed, { ...flags, ...left() })
+    await awaitDeploy(
+      context,
+      api,
+      name,
+      { ...deployed, checkpoint: plan },
+      { ...flags, ...left() },
+    )
   } finally {
     context.stdout.write(setAsideText(name, setAsideId, 'rollback'))
   }
@@ -86,7 +92,7 @@ export async function cancelDataRollback(
   name: string,
   flags: WaitFlags,
 ): Promise<void> {
-  const { checkpointId } = await api.control.cancelRollback({ name }).catch(explainUnsupported)
+  const { checkpointId } = await api.control.cancelRollback({ name })
   if (!flags.detach) await followRestore(context, api, name, checkpointId, flags, () => true)
   const state = flags.detach ? 'is being cancelled' : 'was cancelled, and its data is unchanged'
   context.stdout.write(`The rollback of ${name} ${state}.\n`)
@@ -134,11 +140,11 @@ function followRestore<Result>(
   )
 }
 
-/** Builds the response that the deploy at the end of the rollback would have returned. */
-async function deployedState(
+/** Builds the response that the deploy at the end of a data operation would have returned. */
+export async function deployedState(
   { control }: Api,
   name: string,
-  { steps }: DeployStackResponse,
+  { steps }: Pick<DeployStackResponse, 'steps'>,
   revision: number,
 ): Promise<DeployStackResponse> {
   const services = (await control.listServices({})).services.filter(

@@ -96,7 +96,7 @@ function stagesOf(dockerfile: string, args: ReadonlyMap<string, string>): readon
  * here-documents.
  */
 function instructionsOf(dockerfile: string): readonly (readonly string[])[] {
-  const lines = dockerfile.replace(/^\uFEFF/, '').split(/\r?\n/)
+  const lines = dockerfile.split(/\r?\n/)
   const directives = lines.slice(
     0,
     lines.findIndex(line => !/^#\s*\w+\s*=/.test(line)),

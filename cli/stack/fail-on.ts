@@ -1,10 +1,11 @@
 // `--fail-on` makes the marked steps of a plan fatal.
 import { Option } from 'commander'
 import type { DeployStackResponse, StackStep } from '../../proto/index.ts'
-import { type FatalMarks, markedStepTexts } from '../../services/model/step-marks.ts'
+import { type FatalMarks, markedStepTexts } from '../../services/stack/step-marks.ts'
 import { Exit, Failure } from '../failure.ts'
 import { collect } from '../filters.ts'
 import { choice } from '../flags/values.ts'
+import { requireSupportedLeader } from '../upgrade/leader-release.ts'
 
 export interface FailOnFlags {
   readonly failOn?: readonly string[] | undefined
@@ -33,7 +34,6 @@ export function fatalMarks({ failOn = [] }: FailOnFlags): FatalMarks {
 /**
  * With `--fail-on`, a dry run comes first, because a deploy builds images and copies files before
  * the leader sees it. If that dry run has a fatal step, it is returned in place of the deploy.
- * @throws Failure if the leader is too old to mark steps
  */
 export async function applyUnlessMarked(
   flags: FailOnFlags & { readonly dryRun?: boolean },
@@ -42,10 +42,7 @@ export async function applyUnlessMarked(
   const dryRun = flags.dryRun === true
   if (flags.failOn) {
     const preview = await apply(true)
-    if (!preview.marksSteps)
-      throw new Failure('the cluster does not support --fail-on yet', {
-        next: ['upgrade all managers to 0.6 or later, or deploy without --fail-on'],
-      })
+    requireSupportedLeader(preview, '--fail-on')
     if (dryRun || markedStepTexts(preview.steps, fatalMarks(flags)).length > 0)
       return { response: preview, dryRun: true }
   }

@@ -17,9 +17,9 @@ import type { ComposeOptions, ComposeText } from '../../services/compose/stack.t
 import type { ComposeNode } from '../../services/compose/file/tree.ts'
 import { fileEncryptionOf } from '../../services/format/ciphertext.ts'
 import { decodeText } from '../../services/format/text-file.ts'
-import { isObjectName } from '../../services/model/names.ts'
-import { storedVariables } from '../attempt/env-files.ts'
-import { requireVariables, unsetNames } from '../attempt/variables.ts'
+import { isObjectName } from '../../services/kinds/names.ts'
+import { storedVariables } from '../git-deploy/env-files.ts'
+import { requireVariables, unsetNames } from '../git-deploy/variables.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, usage } from '../failure.ts'
 import { posixPath } from '../local-files.ts'
@@ -27,6 +27,8 @@ import { SopsDecryptor } from './sops.ts'
 
 /** Flags that determine how compose files are read. */
 export interface ReadFlags {
+  /** The stack's name, which a Git link always gives. */
+  readonly name?: string
   readonly envFile?: readonly string[]
   readonly profile?: readonly string[]
 }
@@ -100,7 +102,7 @@ export async function composeFiles(
   const { env, legacyEnv, unsetVariables } = await variables(reader, directory, flags.envFile)
   const shown = unsetVariables.map(message => decryptor.conceal(message))
   context.attempt?.onUnset?.(unsetNames(publicFiles, env))
-  if (context.attempt) requireVariables(shown)
+  if (context.attempt) requireVariables(flags.name ?? 'STACK', shown)
   for (const message of shown) context.stderr.write(`Warning: ${unsetWarning(message)}\n`)
   const profiles = flags.profile ?? (env['COMPOSE_PROFILES'] ?? '').split(',').filter(Boolean)
   const { readFileSync: readFile, findPath } = context
@@ -223,7 +225,7 @@ class TextReader {
     const bytes = this.decryptor.decrypt(path, stored)
     this.hasDecrypted ||= bytes !== stored
     try {
-      return decodeText(bytes, { quotesInput: bytes === stored })
+      return decodeText(bytes)
     } catch (error) {
       const name = path === '-' ? 'standard input' : path
       throw new Failure(`${name}: ${messageOf(error)}`, { cause: error })

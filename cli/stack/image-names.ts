@@ -5,7 +5,7 @@ import type { ServiceSpecInit } from '../../proto/index.ts'
 import type { NamedStack } from '../../services/compose/deploy/local.ts'
 import { type ComposeBuild, IMAGE_LABEL, type Stack } from '../../services/compose/stack.ts'
 import { stackImageName, stacksOfImage } from '../../services/docker/images/stack-names.ts'
-import { type RenameImage, imagesOfSpec, withImageNames } from '../../services/model/image-names.ts'
+import { type RenameImage, imagesOfSpec, withImageNames } from '../../services/image/image-names.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import {
   baseNamesOf,

@@ -1,172 +1,188 @@
-// Decides where the image of each `build:` section comes from: a new build, the stack's last build
-// or the registry. Another stack's build with the declared name is never an option.
+// Decides which of a file's images a deploy builds, and in which order.
 // @see docs/design/images.md#builds-of-a-stack
-import type { Service } from '../../proto/index.ts'
-import { hasCode } from '../../runtime/errors.ts'
+import { messageOf } from '../../runtime/errors.ts'
 import type { NamedStack } from '../../services/compose/deploy/local.ts'
-import { isPinOf } from '../../services/compose/request/pinned.ts'
-import { type ComposeBuild, STACK_LABEL, type Stack } from '../../services/compose/stack.ts'
-import {
-  findVersion,
-  inspectedVersion,
-  mountedImageSpecs,
-  versionOf,
-} from '../../services/docker/images/version.ts'
-import { builtImagesOf } from '../../services/model/built-images.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import type { ComposeBuild, Stack } from '../../services/compose/stack.ts'
 import { shortName } from '../../services/spec/image.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { usage } from '../failure.ts'
-import { imageNamesOf, inBuildOrder } from './build-order.ts'
-import { clusterImages } from './cluster-images.ts'
-import { type StackBuild, stackBuilds, withBuildNames, writtenNames } from './image-names.ts'
+import { Failure, usage } from '../failure.ts'
+import { guardBuild } from '../git-deploy/build-guard.ts'
+import { undeployedImage } from '../git-deploy/builds.ts'
+import { basesOf, imageNamesOf, inBuildOrder } from './build-order.ts'
+import { type StackBuild, stackBuilds, withBuildNames } from './image-names.ts'
+import { type BuildFlags, type ImageSource, type KeptImage, SourceFinder } from './image-source.ts'
+import { type BaseInputs, type BuildInputs, InputReader, isLocal } from './inputs/read.ts'
+import { writtenPathsIn } from './inputs/written-paths.ts'
 
-export interface BuildFlags {
-  readonly build?: boolean
-  readonly push?: boolean
-  readonly resolveImage?: string
+export interface PlannedBuild extends StackBuild {
+  readonly inputs: BuildInputs
+  /** Completes "because …". */
+  readonly reason: string | undefined
+  /** The paths in the context that are data. */
+  readonly writtenPaths: readonly string[]
+  /** Whether it runs only for the builds that extend it, and its own services keep their image. */
+  readonly isOnlyBase: boolean
 }
 
 export interface ImagePlan extends NamedStack {
   /** The builds to run, in order. */
-  readonly builds: readonly StackBuild[]
-  /** The IDs of deployed builds that lack the stack's name for them, by that name. */
-  readonly unnamed: ReadonlyMap<string, string>
+  readonly builds: readonly PlannedBuild[]
+  /** The images that stay, but lack the stack's name for them. */
+  readonly unnamed: ReadonlyMap<StackBuild, KeptImage>
+  /** See DeployStackRequest.kept_builds. */
+  readonly kept: readonly string[]
+  /** The short names of all images that the stack builds, now or earlier. */
+  readonly ownNames: ReadonlySet<string>
+  /** See LocalWork.imageNotes. */
+  readonly notes: ReadonlyMap<string, string>
 }
 
-type ImageSource =
-  | { readonly kind: 'build' | 'last-build' | 'registry' }
-  /** The registry, although a build on the nodes has the declared name. */
-  | { readonly kind: 'shadowed' }
-  | { readonly kind: 'deployed'; readonly id: string }
+const PROMOTED: ImageSource = { kind: 'promoted' }
 
-/** @throws Failure (usage) if an image to push has no registry or the builds form a cycle */
+interface Decision {
+  readonly source: ImageSource
+  readonly inputs: () => Promise<BuildInputs>
+}
+
+/**
+ * @param promoted the declared short names of the images that come from another stack
+ * @throws Failure if an image to push has no registry, or a build is rejected or forms a cycle
+ */
 export async function planImages(
   context: CommandContext,
   api: Api,
   stack: Stack,
   flags: BuildFlags,
+  promoted: ReadonlySet<string> = new Set(),
 ): Promise<ImagePlan> {
   if (flags.push) requireRegistryNames(stack.builds)
+  if (flags.pull && flags.build === false) throw usage('--pull cannot be used with --no-build')
   // Services may share an image, which is then built once.
   const declared = [...new Map(stack.builds.map(build => [build.image, build])).values()]
-  const sources = new Map<ComposeBuild, ImageSource>()
+  const reader = new InputReader(context, stack)
   const finder = new SourceFinder(api, stack, flags)
-  for (const build of stackBuilds(stack.name, declared, context.readFileSync))
-    sources.set(build.declared, flags.build ? { kind: 'build' } : await finder.find(build))
-  const from = (...kinds: readonly ImageSource['kind'][]): readonly ComposeBuild[] =>
-    declared.filter(build => kinds.includes(sources.get(build)?.kind ?? 'build'))
+  const decisions = await decide(context, finder, reader, stack.name, declared, promoted)
+  const where = (test: (source: ImageSource) => boolean): readonly ComposeBuild[] =>
+    declared.filter(build => test((decisions.get(build) as Decision).source))
   // A base is built again for the images that extend it if the builder may not have it, or has
   // another image with its name.
-  const built = inBuildOrder(from('build'), context.readFileSync, from('deployed', 'shadowed'))
-  const pulled = from('registry', 'shadowed').filter(build => !built.includes(build))
+  const built = inBuildOrder(
+    where(({ kind }) => kind === 'build'),
+    context.readFileSync,
+    where(source => ['shadowed', 'promoted'].includes(source.kind) || isUnnamed(source)),
+  )
+  const pulled = where(({ kind }) => kind === 'registry' || kind === 'shadowed').filter(
+    build => !built.includes(build),
+  )
   const own = stackBuilds(
     stack.name,
     declared.filter(build => !pulled.includes(build)),
     context.readFileSync,
   )
-  const builds = built.flatMap(each => own.filter(build => build.declared === each))
-  for (const { place, image } of declared.filter(build => !built.includes(build)))
-    context.stderr.write(
-      `Warning: ${place}: skipped because image ${image} already exists; use --build to rebuild it\n`,
-    )
-  const unnamed = own.flatMap(build => {
-    const source = sources.get(build.declared)
-    if (source?.kind !== 'deployed' || builds.includes(build)) return []
-    return imageNamesOf(build).map(name => [name, source.id] as const)
-  })
+  const builds: PlannedBuild[] = []
+  for (const build of built.flatMap(each => own.filter(build => build.declared === each))) {
+    const { source, inputs } = decisions.get(build.declared) as Decision
+    builds.push({
+      ...build,
+      inputs: await inputs(),
+      reason: source.kind === 'build' ? source.reason : undefined,
+      writtenPaths: context.attempt ? [] : writtenPathsIn(stack, build.context),
+      isOnlyBase: source.kind === 'kept' || source.kind === 'promoted',
+    })
+  }
+  await reader.saveCache()
+  const unnamed = new Map<StackBuild, KeptImage>()
+  const notes = new Map<string, string>()
+  const kept: string[] = []
+  for (const [each, { source }] of decisions) {
+    const build = own.find(({ declared }) => declared === each)
+    if (build && isUnnamed(source)) unnamed.set(build, source)
+    if (build && keepsEachVersion(each, source, flags)) kept.push(...imageNamesOf(build))
+    const note = build && source.kind === 'shadowed' ? undefined : noteOf(each, source, flags)
+    if (note !== undefined) notes.set((build ?? each).image, note)
+  }
   // Nodes can pull an image only by the name of its repository.
-  const inRegistry = [...pulled, ...(flags.push ? built : [])].map(({ image }) => image)
-  return { ...withBuildNames(stack, own, inRegistry), builds, unnamed: new Map(unnamed) }
+  const pushed = flags.push ? builds.filter(build => !build.isOnlyBase) : []
+  const inRegistry = [...pulled, ...pushed.map(build => build.declared)].map(({ image }) => image)
+  for (const { image, declared } of pushed)
+    if (notes.has(image)) notes.set(declared.image, notes.get(image) ?? '')
+  const ownNames = new Set(own.flatMap(imageNamesOf))
+  return { ...withBuildNames(stack, own, inRegistry), builds, unnamed, kept, ownNames, notes }
 }
 
-class SourceFinder {
-  readonly #api: Api
-  readonly #stack: Stack
-  readonly #flags: BuildFlags
-  #services: Promise<readonly Service[]> | undefined
-
-  constructor(api: Api, stack: Stack, flags: BuildFlags) {
-    this.#api = api
-    this.#stack = stack
-    this.#flags = flags
+/** Bases come first, because they are inputs of the builds that extend them. */
+async function decide(
+  context: CommandContext,
+  finder: SourceFinder,
+  reader: InputReader,
+  stack: string,
+  declared: readonly ComposeBuild[],
+  promoted: ReadonlySet<string>,
+): Promise<ReadonlyMap<ComposeBuild, Decision>> {
+  const { attempt, readFileSync } = context
+  const named = stackBuilds(stack, declared, readFileSync)
+  const decisions = new Map<ComposeBuild, Decision>()
+  const read = async (build: ComposeBuild): Promise<BuildInputs> => {
+    const bases = new Map<string, BaseInputs>()
+    for (const base of basesOf(build, declared, readFileSync))
+      bases.set(base.service, await baseInputs(decisions.get(base) as Decision))
+    try {
+      if (attempt) guardBuild(build, attempt.files)
+      return await reader.read(build, bases)
+    } catch (cause) {
+      context.interrupt.throwIfAborted()
+      throw new Failure(`${build.place}: ${messageOf(cause)}`, { cause })
+    }
   }
-
-  async find(build: StackBuild): Promise<ImageSource> {
-    const { image, isNamed, service } = build.declared
-    const prefersRegistry =
-      this.#stack.services.get(service)?.task?.container?.pull?.policy === 'always' ||
-      this.#flags.resolveImage === 'always' ||
-      (await this.#deployedServices()).some(({ spec }) =>
-        isPinOf(spec?.task?.container?.image ?? '', image),
-      )
-    const preferred = isNamed && prefersRegistry ? await this.#inRegistry(image) : undefined
-    if (preferred) return preferred
-    if (await clusterImages(this.#api).inspect(build.image).catch(unknown))
-      return { kind: 'last-build' }
-    const id = await this.#deployedBuild(build)
-    if (id !== undefined) return { kind: 'deployed', id }
-    return (isNamed && !prefersRegistry && (await this.#inRegistry(image))) || { kind: 'build' }
+  for (const each of inBuildOrder(declared, readFileSync)) {
+    const build = named.find(({ declared }) => declared === each) as StackBuild
+    let reading: Promise<BuildInputs> | undefined
+    const inputs = (): Promise<BuildInputs> => (reading ??= read(each))
+    const find = async (): Promise<ImageSource> =>
+      attempt
+        ? finder.findForCommit(build, await inputs(), undeployedImage(attempt, await inputs()))
+        : finder.find(build, inputs)
+    const source = promoted.has(shortName(each.image)) ? PROMOTED : await find()
+    decisions.set(each, { source, inputs })
   }
-
-  /**
-   * Finds the build that the stack runs. Nodes that received it by ID do not have its name, so the
-   * name disappears when the builder is pruned. A service may also run it under the declared name.
-   */
-  async #deployedBuild(build: StackBuild): Promise<string | undefined> {
-    const names = [...imageNamesOf(build), ...writtenNames(build.declared).map(shortName)]
-    const ownName = this.#stack.services.get(build.service)?.annotations?.name
-    const isOwner = (service: Service): number => Number(nameOf(service) === ownName)
-    const deployed = (await this.#deployedServices())
-      .toSorted((a, b) => isOwner(b) - isOwner(a))
-      .flatMap(service => builtImagesOf(service.spec?.task?.container, service))
-      .find(({ name }) => names.includes(shortName(name)))
-    if (!deployed) return undefined
-    const { name, version } = deployed
-    return (await findVersion(clusterImages(this.#api), name, version).catch(unknown))?.image.Id
+  if (attempt) {
+    const inputs = await Promise.all(decisions.values().map(each => each.inputs()))
+    for (const key of attempt.builds.keys())
+      if (!inputs.some(({ digest }) => digest === key)) attempt.builds.delete(key)
   }
-
-  async #inRegistry(image: string): Promise<ImageSource | undefined> {
-    const onNodes = await clusterImages(this.#api).inspect(image).catch(unknown)
-    if (onNodes && inspectedVersion(image, onNodes).digest !== '') return { kind: 'registry' }
-    if (!(await this.#isPullable(image))) return undefined
-    return { kind: onNodes ? 'shadowed' : 'registry' }
-  }
-
-  /** A private registry rejects the query, so an earlier pull counts too. */
-  async #isPullable(image: string): Promise<boolean> {
-    const isDeployed = (await this.#deployedServices())
-      .flatMap(({ spec }) => spec?.task?.container ?? [])
-      .flatMap(container => [container, ...mountedImageSpecs(container)])
-      .some(
-        each =>
-          shortName(each.image.split('@')[0] ?? '') === shortName(image) &&
-          versionOf(each).digest !== '',
-      )
-    if (isDeployed) return true
-    return this.#api.docker('GET', `/distribution/${encodeURI(image)}/json`).then(
-      response => {
-        response.resume()
-        return true
-      },
-      // The leader can ask other engines, and rejects the deploy if the image is missing.
-      (error: unknown) => hasCode(error, 'Unavailable'),
-    )
-  }
-
-  #deployedServices(): Promise<readonly Service[]> {
-    this.#services ??= this.#api.control
-      .listServices({})
-      .then(({ services }) =>
-        services.filter(({ spec }) => spec?.annotations?.labels[STACK_LABEL] === this.#stack.name),
-      )
-    return this.#services
-  }
+  return decisions
 }
 
-/** If a lookup fails, a build is the only way to be sure that the image exists. */
-const unknown = (): undefined => undefined
+/** A base that does not follow its source changes only if its image does. */
+async function baseInputs({ source, inputs }: Decision): Promise<BaseInputs> {
+  // A promoted base is built from the source for the images that extend it.
+  if (source.kind === 'build' || source.kind === 'promoted' || source.isRecorded) return inputs()
+  const digest = source.kind === 'kept' ? source.version.content || source.version.id : ''
+  return { digest, isComplete: true }
+}
+
+function isUnnamed(source: ImageSource): source is KeptImage {
+  return source.kind === 'kept' && source.name !== 'this'
+}
+
+/** One service's version may replace another's only if it is known to match the source. */
+function keepsEachVersion(build: ComposeBuild, source: ImageSource, flags: BuildFlags): boolean {
+  if (source.kind !== 'kept' || !source.isDeployed) return false
+  return flags.build === false || !source.isRecorded || !isLocal(build.context)
+}
+
+function noteOf(build: ComposeBuild, source: ImageSource, flags: BuildFlags): string | undefined {
+  if (source.kind === 'build') return source.reason && `built again, because ${source.reason}`
+  if (flags.build === false || source.kind === 'promoted') return undefined
+  if (source.isRecorded && isLocal(build.context)) return undefined
+  const reason = source.isRecorded
+    ? 'a remote context is not checked for changes'
+    : source.kind === 'kept'
+      ? 'no deploy of this stack has recorded the inputs of its image'
+      : 'its image comes from the registry'
+  return `not built, because ${reason}; use --build to build it`
+}
 
 /**
  * Rejects a push if the image name does not include a registry, because the image would be pushed

@@ -5,15 +5,16 @@ import { projectDirectory } from '../../services/compose/reader/path.ts'
 import type { ClassifiedStack } from '../../services/compose/request/locate.ts'
 import { shortName } from '../../services/spec/image.ts'
 import { pinnedImage, withStoredAuth } from '../commands/image.ts'
-import { projectContext } from '../attempt/context.ts'
-import { requireMountedPaths } from '../attempt/missing-paths.ts'
+import { projectContext } from '../git-deploy/context.ts'
+import { requireMountedPaths } from '../git-deploy/missing-paths.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { runBuilds } from './builds.ts'
 import { packBundle } from './bundle/pack.ts'
 import { uploadBundle } from './bundle/upload.ts'
 import { buildNameWarnings } from './image-names.ts'
-import { type BuildFlags, type ImagePlan, planImages } from './image-plan.ts'
+import { type ImagePlan, planImages } from './image-plan.ts'
+import type { BuildFlags } from './image-source.ts'
 import { compareSeed } from './seed/compare.ts'
 import {
   type SkippedFiles,
@@ -47,21 +48,22 @@ export function localProject(
       await requireMountedPaths(context, located, context.attempt.files.root, directory)
     const seeds = seedsOf(located, directory, syncedPaths(located, directory, flags.sync))
     for (const { source } of seeds) context.attempt?.files.require(source)
-    const { builds, declaredImages } = images
+    const { builds, ownNames } = images
     return {
       images: new Set(
-        builds.flatMap(({ image, declared }) => (flags.push ? [image, declared.image] : image)),
+        builds
+          .filter(({ isOnlyBase }) => !isOnlyBase)
+          .flatMap(({ image, declared }) => (flags.push ? [image, declared.image] : image)),
       ),
+      imageNotes: images.notes,
       hasSeeds: seeds.length > 0,
-      build: dryRun =>
-        context.attempt?.builds.run(projectContext(context), api, builds) ??
-        runBuilds(context, api, images, { dryRun, push: flags.push === true }),
+      build: dryRun => runBuilds(projectContext(context), api, images, { ...flags, dryRun }),
       withCredentials: async spec =>
         flags.withRegistryAuth ? withStoredAuth(context, spec) : spec,
       async withDigest(spec) {
         const name = shortName(spec.task?.container?.image ?? '')
         // No registry has the stack's name for a build.
-        return (declaredImages[name] ?? name) === name ? pinnedImage(context, spec) : spec
+        return ownNames.has(name) ? spec : pinnedImage(context, spec)
       },
       upload: bundle =>
         uploadBundle(context, api, located.stack.name, bundle, new WaitReporter(context)),
@@ -92,9 +94,9 @@ export function localProject(
       if (seed === undefined) return true
       return (await compareSeed(context, api, seed, mayBeCurrent)) === 'changed'
     },
-    async planImages(stack) {
+    async planImages(stack, promoted) {
       printWarnings(context, buildNameWarnings(stack, projectContext(context).readFileSync))
-      const images = await planImages(projectContext(context), api, stack, flags)
+      const images = await planImages(projectContext(context), api, stack, flags, promoted)
       return { ...images, planWork: located => planWork(located, images) }
     },
   }

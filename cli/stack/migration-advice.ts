@@ -4,11 +4,11 @@ import {
   hasHookExited,
   IGNORE_ERRORS_FLAG,
   migrationNames,
-} from '../../services/model/migrations.ts'
-import { displayName } from '../../services/model/object-names.ts'
+} from '../../services/release/migrations.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import { Exit, Failure } from '../failure.ts'
-import { hasHookBefore } from '../../services/model/pre-start.ts'
+import { hasHookBefore } from '../../services/release/pre-start.ts'
 
 const ADVICE = `to continue despite the error of a migration or hook, deploy again with ${IGNORE_ERRORS_FLAG}`
 /** With these codes, the wait has ended before a task failed. */

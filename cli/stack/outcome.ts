@@ -8,14 +8,14 @@ import {
   isProvisional,
   outcomeLines,
   rollbackWait,
-} from '../../services/model/deploy-outcome.ts'
+} from '../../services/release/deploy-outcome.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure, isTransient } from '../failure.ts'
 import { DEFAULT_TIMEOUT_MS } from '../wait/poll.ts'
 import { RevisionWaitFailure } from '../wait/revision-failure.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { WaitReporter } from '../wait/reporter.ts'
 
 const POLL_MS = 500

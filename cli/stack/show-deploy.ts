@@ -1,5 +1,10 @@
+import { Option } from 'commander'
 import { type DeployStackResponse, type Service, StackChange, v1 } from '../../proto/index.ts'
-import { checkpointLines } from '../../services/format/checkpoint.ts'
+import {
+  checkpointLines,
+  dataRollbackCommand,
+  takesCheckpoint,
+} from '../../services/format/checkpoint.ts'
 import { STACK_STATES, supersededText } from '../../services/format/deploy-verdict.ts'
 import { throwLast } from '../commands/each.ts'
 import { announceRoutes } from '../commands/route/announce.ts'
@@ -13,30 +18,49 @@ import { linesText } from '../output/table.ts'
 import type { ValueFlags } from '../output/values.ts'
 import { relapsedServices, undoneServices } from '../wait/relapsed.ts'
 import { warnOfImageVolumes } from '../wait/image-volumes.ts'
-import type { WaitGoal } from '../wait/outcome.ts'
+import { withBlockedMerged } from '../wait/blocked.ts'
+import type { WaitOptions } from '../wait/run.ts'
 import { checkpointReport } from './checkpoint.ts'
 import { type FailOnFlags, requireUnmarked } from './fail-on.ts'
 import { outcomeFailures } from './outcome.ts'
-import { stepLines, stepReports } from './steps.ts'
-import { isChange } from '../../services/model/stack-steps.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { isRolloutHeld } from '../../services/model/rollout.ts'
-import { isPausedManually, isRollback } from '../../services/model/update.ts'
+import { briefStepLines, stepLines, stepReports } from './steps.ts'
+import { isChange } from '../../services/stack/steps.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { isRolloutHeld } from '../../services/release/rollout.ts'
+import { isPausedManually, isRollback } from '../../services/release/update.ts'
 import { pluralize } from '../../services/format/counted.ts'
 import type { SkippedFiles } from './seed/report.ts'
 import { waitForFiles } from './seed/reverts.ts'
 import { hasFailedMigration, withMigrationAdvice } from './migration-advice.ts'
-import { isWatchOpen } from '../../services/model/working-revision.ts'
+import { isWatchOpen } from '../../services/release/working-revision.ts'
 import { isOutage, withChangesInEffect } from './unchanged-failures.ts'
 import { printDataLeftBehind, printPlanWarnings } from './warnings.ts'
 import { shownStep } from '../../services/format/masking.ts'
 import { checkNodes } from '../wait/unapplied.ts'
+
+const { Action } = v1.CheckpointPlan
 
 export interface ApplyFlags extends FailOnFlags, ReportFlags, ValueFlags, WaitFlags {
   readonly dryRun?: boolean
   readonly allWarnings?: boolean
   readonly exitCode?: boolean
   readonly message?: string
+  readonly verbose?: boolean
+}
+
+export function verboseOption(): Option {
+  return new Option('--verbose', "show the whole plan, the builds' output and each task's progress")
+}
+
+/**
+ * Returns the context of a deploy, rollback or clone: brief without `--verbose` or `--dry-run`.
+ * A Git link stores all details, because users cannot repeat its deploy with more options.
+ */
+export function releaseContext(
+  context: CommandContext,
+  { verbose, dryRun }: ApplyFlags,
+): CommandContext {
+  return { ...context, isBrief: !verbose && !dryRun && !context.attempt }
 }
 
 /** What only a deploy from Compose files has to report. */
@@ -44,6 +68,7 @@ interface FileDeployFacts {
   /** Whether the error of a migration lists the option that ignores it. */
   readonly advisesIgnoring?: boolean
   readonly skipped?: SkippedFiles | undefined
+  readonly builtImages?: ReadonlySet<string> | undefined
 }
 
 /**
@@ -59,7 +84,7 @@ export async function showDeploy(
   flags: ApplyFlags,
   facts: FileDeployFacts = {},
 ): Promise<void> {
-  printPlan(context, name, response, flags)
+  printPlan(context, name, response, flags, facts)
   if (flags.dryRun !== true) return awaitDeploy(context, api, name, response, flags, facts)
   requireUnmarked(response.steps, flags)
   if (flags.exitCode === true && response.steps.some(isChange))
@@ -71,6 +96,7 @@ export function printPlan(
   name: string,
   response: DeployStackResponse,
   flags: ApplyFlags,
+  { builtImages }: FileDeployFacts = {},
 ): void {
   const { checkpoint } = response
   const steps = response.steps.map(step => shownStep(step, response, flags.showValues))
@@ -78,19 +104,26 @@ export function printPlan(
   if (flags.format !== undefined) {
     const report = {
       Stack: name,
-      HasChanges: steps.some(isChange) || checkpoint?.action === v1.CheckpointPlan.Action.RESTORE,
+      HasChanges: steps.some(isChange) || checkpoint?.action === Action.RESTORE,
       Steps: stepReports(steps),
       ...(checkpoint && { Checkpoint: checkpointReport(checkpoint) }),
     }
     return context.stdout.write(renderObject(report, flags.format))
   }
-  context.stdout.write(
-    linesText([
-      flags.dryRun === true ? `Plan for ${name}` : name,
-      ...stepLines(steps, checkpoint),
-      ...checkpointLines(checkpoint).map((line, at) => (at === 0 ? line : `  ${line}`)),
-    ]),
-  )
+  const plan = {
+    dataRollback: dataRollbackCommand(name, checkpoint),
+    restoresData: checkpoint?.action === Action.RESTORE,
+  }
+  const notes = checkpointLines(checkpoint).map((line, at) => (at === 0 ? line : `  ${line}`))
+  // A complete checkpoint has been reported already, and a suggestion never changes.
+  const isComplete = takesCheckpoint(checkpoint) && checkpoint?.uncovered.length === 0
+  const isRoutine = isComplete || checkpoint?.action === Action.SUGGEST
+  const lines =
+    context.isBrief && !flags.dryRun && !flags.showValues
+      ? [...briefStepLines(steps, plan, builtImages), ...(isRoutine ? [] : notes)]
+      : [...stepLines(steps, plan), ...notes]
+  if (lines.length > 0 || flags.dryRun)
+    context.stdout.write(linesText([flags.dryRun ? `Plan for ${name}` : name, ...lines]))
 }
 
 /** Waits until the services of a deploy have converged, and prints the result. */
@@ -105,17 +138,19 @@ export async function awaitDeploy(
   const { steps, services, atomic, revision } = response
   const hasChanges = steps.some(isChange)
   const left = countdown(context, flags)
-  if (flags.detach !== true) await waitForFiles(context, api, services, flags)
+  if (flags.detach !== true) await waitForFiles(context, api, name, services, flags)
   const kept = new Set(
     steps.flatMap(step =>
       step.kind === 'service' && step.change === StackChange.KEEP ? [step.name] : [],
     ),
   )
-  const actionOf = (service: Service): WaitGoal['action'] => {
+  const actionOf = (service: Service): WaitOptions['action'] => {
     // An earlier deploy's revision can still fail, but a failed hook has already been reported.
     const isOpen = isWatchOpen(service) && !service.rollout?.failed
     if (kept.has(displayName(service)) && !isOpen) return 'keep'
-    return isRollback(service) ? 'rollback' : 'update'
+    if (isRollback(service)) return 'rollback'
+    if (response.checkpoint?.action === Action.RESTORE) return 'restore'
+    return kept.has(displayName(service)) ? 'watch' : 'update'
   }
   // Also wait for unchanged services, because an earlier deploy may have been interrupted before
   // they were running.
@@ -135,7 +170,7 @@ export async function awaitDeploy(
   const unchanged = services.filter(service => actionOf(service) === 'keep')
   const isAtomic = atomic && revision && flags.detach !== true
   const conclude = async (seen: ReadonlyMap<string, Failure>): Promise<readonly Failure[]> => {
-    // A handover or a network move continues after the updates, and only the leader sees its end.
+    // A handover, a network move or a retry outlasts the updates, and only the leader sees its end.
     const isSettling = seen.size === 0 && flags.detach !== true && !services.some(isPausedManually)
     const awaited = isAtomic ? revision : isSettling && response.unsettledRevision
     const deploy = { name, revision: awaited || 0, isAtomic: Boolean(isAtomic) }
@@ -153,11 +188,11 @@ export async function awaitDeploy(
     const lasting = isAtomic ? await failuresOfAll(context, api, down, left(), 'keep') : seen
     return withChangesInEffect(name, lasting)
   }
-  const all = await conclude(failures)
+  const all = withBlockedMerged(await conclude(failures))
   throwLast(context, isAdvised ? withMigrationAdvice(all) : all)
   const relapsed = flags.detach === true ? [] : await relapsedServices(api, services)
   const late = await failuresOfAll(context, api, relapsed, left(), 'keep')
-  if (late.size > 0) throwLast(context, await conclude(late))
+  if (late.size > 0) throwLast(context, withBlockedMerged(await conclude(late)))
   const state =
     flags.detach === true
       ? STACK_STATES.deploying

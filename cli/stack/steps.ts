@@ -1,19 +1,18 @@
-import {
-  type CheckpointPlan,
-  type ServiceEffects,
-  StackChange,
-  type StackStep,
-  v1,
-} from '../../proto/index.ts'
-import { takesCheckpoint } from '../../services/format/checkpoint.ts'
+import { type ServiceEffects, StackChange, type StackStep } from '../../proto/index.ts'
 import {
   effectLines,
   FAILURE_NAMES,
+  heldText,
+  holdsRequests,
   MARK_NAMES,
   markText,
   ORDER_NAMES,
+  orderText,
+  type PlanContext,
   stepSummary,
+  updatedTagText,
 } from '../../services/format/plan.ts'
+import { isChange } from '../../services/stack/steps.ts'
 import { fieldReport } from '../output/report.ts'
 
 const SIGN: Readonly<Record<StackChange, string>> = {
@@ -38,24 +37,52 @@ const ORDER = ['network', 'secret', 'config', 'volume', 'path', 'service', 'grou
  * Formats the deploy steps for display, with these markers: `+` new, `~` changed, `=` unchanged,
  * `-` removed, `!` no longer declared but kept.
  */
-export function stepLines(
+export function stepLines(steps: readonly StackStep[], plan: PlanContext = {}): readonly string[] {
+  return inOrder(steps).flatMap(step => linesOf(step, effectLines(step, plan), step.details))
+}
+
+/**
+ * Like stepLines(), but lists only what changes and what a client would notice.
+ * @param builtImages the names of the images whose builds have been reported already
+ */
+export function briefStepLines(
   steps: readonly StackStep[],
-  checkpoint?: CheckpointPlan | null,
+  plan: PlanContext,
+  builtImages: ReadonlySet<string> = new Set(),
 ): readonly string[] {
-  const restoresData = checkpoint?.action === v1.CheckpointPlan.Action.RESTORE
+  const hasChanges = steps.some(isChange)
   return inOrder(steps).flatMap(step => {
-    const text = stepSummary(step)
-    const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
-    return [
-      text === '' ? head : `${head}   ${text}`,
-      ...effectLines(step, takesCheckpoint(checkpoint), restoresData).map(
-        line => `               ${line}`,
-      ),
-      ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
-      ...step.marks.map(mark => `             ! ${markText(mark)}`),
-      ...step.details.map(detail => `               ${detail}`),
-    ]
+    const { effects, marks } = step
+    const notes = effects
+      ? [
+          marks.length > 0 ? orderText(effects, plan) : '',
+          heldText(effects),
+          builtImages.has(effects.updatedTag) ? '' : updatedTagText(effects),
+        ].filter(Boolean)
+      : []
+    const details = step.details.filter(detail => !step.routineDetails.includes(detail))
+    const lines = linesOf(step, notes, details)
+    // A group may have been inferred, and it determines how the changes are made.
+    if (step.kind === 'group' && hasChanges) return lines
+    const isUntouched = step.change === StackChange.KEEP && !step.replacesTasks && !effects
+    return isUntouched && lines.length === 1 ? [] : lines
   })
+}
+
+function linesOf(
+  step: StackStep,
+  effects: readonly string[],
+  details: readonly string[],
+): readonly string[] {
+  const text = stepSummary(step)
+  const head = `  ${SIGN[step.change]} ${step.kind.padEnd(8)} ${step.name}`
+  return [
+    text === '' ? head : `${head}   ${text}`,
+    ...effects.map(line => `               ${line}`),
+    ...(step.blocked ? [`             ! cannot start: ${step.blocked}`] : []),
+    ...step.marks.map(mark => `             ! ${markText(mark)}`),
+    ...details.map(detail => `               ${detail}`),
+  ]
 }
 
 /** Converts the deploy steps for `--format json`. See docs/reference/json-output.md. */
@@ -85,6 +112,7 @@ function effectsReport(effects: ServiceEffects): object {
   return {
     Order: ORDER_NAMES[effects.order],
     Interrupts: effects.interrupts,
+    HoldsRequests: holdsRequests(effects),
     OnFailure: FAILURE_NAMES[effects.onFailure],
     Data: effects.data.map(({ kind, name, nodes }) => ({ Kind: kind, Name: name, Nodes: nodes })),
     UpdatedTag: effects.updatedTag,

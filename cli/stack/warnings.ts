@@ -1,7 +1,7 @@
 import type { DeployStackResponse } from '../../proto/index.ts'
 import { planWarnings, standingCountText } from '../../services/format/plan.ts'
 import type { CommandContext } from '../context.ts'
-import { markedStepTexts } from '../../services/model/step-marks.ts'
+import { markedStepTexts } from '../../services/stack/step-marks.ts'
 
 /**
  * Prints compose file warnings. A warning that applies to several services is printed once, with a

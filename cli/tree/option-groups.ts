@@ -30,8 +30,8 @@ const SERVICE: FlagGroups = {
 
 const DEPLOY: FlagGroups = {
   [DEFAULT_HEADING]:
-    'name file compose-file env-file profile prune dry-run exit-code fail-on all-warnings format',
-  'Image options': 'build push resolve-image with-registry-auth',
+    'name file compose-file env-file profile prune dry-run exit-code fail-on verbose all-warnings format',
+  'Image options': 'build no-build pull push images-from resolve-image with-registry-auth',
   'Rollout options': `atomic checkpoint ignore-migration-errors message ${WAIT_FLAGS}`,
 }
 

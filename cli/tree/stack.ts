@@ -72,6 +72,11 @@ export const STACK: CommandGroup = {
       load: () => import('../commands/stack/restore.ts'),
     },
     {
+      name: 'clone',
+      summary: 'start a sealed copy of a stack, with its data',
+      load: () => import('../commands/stack/clone.ts'),
+    },
+    {
       name: 'stop',
       summary: 'stop stacks, keeping their data and settings',
       load: () => import('../commands/stack/stop.ts'),

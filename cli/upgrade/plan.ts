@@ -1,7 +1,7 @@
 // Pure functions that determine the order in which nodes are upgraded and the problems that block
 // an upgrade.
 import { type Node, NodeRole, NodeState, type Volume } from '../../proto/index.ts'
-import { nodeName, specName } from '../../services/model/object-names.ts'
+import { nodeName, specName } from '../../services/kinds/object-names.ts'
 import type { GroupObject } from '../output/manager-status.ts'
 import { bytesText } from '../output/pretty.ts'
 import { isSameRelease, type ReleaseId } from '../release.ts'
@@ -87,7 +87,7 @@ export function checkUpgrade(
     )
   if (group.UpgradeToFinish && nodes.some(node => !isWorker(node) && versionOf(node) !== version))
     notes.push(
-      'the previous upgrade was never finished; its features remain unavailable until you run skein upgrade --finish',
+      'the previous upgrade was never finished; the first leader that runs the new version will finish it',
     )
   for (const { spec, move } of volumes)
     if (move) faults.push(`volume ${specName(spec)} is being moved; wait for the move to finish`)

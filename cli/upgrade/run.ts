@@ -1,6 +1,6 @@
 import { sleep } from '../../runtime/clock.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
@@ -18,7 +18,7 @@ import {
   type UpgradeClusterState,
 } from './plan.ts'
 import { WaitReason } from '../../proto/index.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { WaitReporter } from '../wait/reporter.ts'
 
 /**

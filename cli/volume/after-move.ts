@@ -1,6 +1,6 @@
 // A move is complete when the volumes' tasks run again, and their checkpoints have followed them.
 import { shellQuote } from '../../runtime/text.ts'
-import { shortCheckpointId } from '../../services/model/checkpoint.ts'
+import { shortCheckpointId } from '../../services/data/checkpoint.ts'
 import { timeoutOf, type WaitFlags } from '../commands/wait.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'

@@ -1,6 +1,6 @@
 import type { VolumeSnapshot } from '../../proto/index.ts'
 import { timestamp } from '../../services/docker/json.ts'
-import { requireConsistent } from '../../services/model/inconsistent-backup.ts'
+import { requireConsistent } from '../../services/backup/inconsistent.ts'
 import { Failure, usage } from '../failure.ts'
 import { parseTime } from '../flags/values.ts'
 

@@ -1,4 +1,4 @@
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import { getVolume } from '../commands/get.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'

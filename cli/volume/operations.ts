@@ -6,19 +6,19 @@ import {
   type VolumeMove,
   WaitReason,
 } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { setAsideName } from '../../services/model/set-aside.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { setAsideName } from '../../services/data/set-aside.ts'
 import { backupState } from '../backup/operation.ts'
 import type { Api } from '../connection.ts'
 import { Failure } from '../failure.ts'
-import { leftDirectoryNote } from '../../services/model/bound-volume.ts'
-import { backupsOf } from '../../services/model/backup-destinations.ts'
-import { backupWarning } from '../../services/model/backup-mode.ts'
+import { backupsOf } from '../../services/backup/destinations.ts'
+import { backupWarning } from '../../services/backup/mode.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
 import { bytesText } from '../output/pretty.ts'
 import { type OperationState, percentOf, type WatchedOperation } from '../wait/operation.ts'
-import { storedWait, waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
+import { directoryNotes } from './companions.ts'
 
 /** Watches a volume move. The result is a one-line summary. Fails if the data was not moved. */
 export function volumeMove(
@@ -35,7 +35,7 @@ export function volumeMove(
       const volume = await currentVolume(api, initial)
       const { move } = volume
       if (move && move.id === initial.move?.id) return moveProgress(move, names)
-      return { result: [moveResult(volume, names), ...directoryNotes(initial, names)].join('\n') }
+      return { result: moveResult(volume, names) }
     },
   }
 }
@@ -89,7 +89,7 @@ export function volumeReplacement(api: Api, initial: Volume): WatchedOperation<r
         ? `${kept} until the tasks are healthy`
         : `${kept}; to put it back, run: skein volume restore --set-aside ${aside}`
       const note =
-        directoryNotes(initial, names)[0] ??
+        directoryNotes(initial, names, true)[0] ??
         (restore?.homeLost === true
           ? `if ${from} comes back online, its data will be kept as volume ${aside}`
           : !restore?.stack && fate)
@@ -133,12 +133,6 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
   }
 }
 
-/** Says which directory is left behind, given the volume as it was before a move or restore. */
-function directoryNotes({ directory, move }: Volume, names: NodeNameLookup): readonly string[] {
-  if (!directory?.nodeId) return []
-  return [leftDirectoryNote(directory.path, names.of(directory.nodeId), Boolean(move?.restore))]
-}
-
 /** Fetches the volume's current state. @throws Failure if the volume has been removed */
 export async function currentVolume(api: Api, initial: Volume): Promise<Volume> {
   return requireVolume((await api.control.listVolumes({})).volumes, initial)
@@ -166,8 +160,7 @@ export function moveProgress(move: VolumeMove, names: NodeNameLookup): Operation
   const { copiedBytes, totalBytes, phase, toNodeId } = move
   if (phase === v1.VolumeMove.Phase.SETTLING)
     return { note: 'stopping tasks and copying the final changes', percent: 100 }
-  const wait = storedWait(move.wait, move.groupWait, names.of(move.fromNodeId))
-  if (wait) return { wait, percent: 100 }
+  if (move.wait && move.groupWait) return { wait: move.wait, percent: 100 }
   const sizes = totalBytes === 0 ? '' : `: ${bytesText(copiedBytes)} of ${bytesText(totalBytes)}`
   return { note: `to ${names.of(toNodeId)}${sizes}`, percent: percentOf(copiedBytes, totalBytes) }
 }

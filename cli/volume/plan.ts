@@ -1,5 +1,5 @@
 import type { PlanVolumeResponse } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import { SHORT_SNAPSHOT_ID } from '../backup/snapshot-list.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'

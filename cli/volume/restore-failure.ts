@@ -7,12 +7,8 @@ type Flags = Readonly<Partial<Record<'into' | 'as' | 'from' | 'to' | 'stack' | '
 /** Explains a restore that changed nothing, and that may have been meant as a copy. */
 export function restoreFailure(error: unknown, volume: string, flags: Flags): Failure {
   const failure = toFailure(error)
+  if (flags.into !== undefined) return failure
   const exists = hasCode(error, 'AlreadyExists')
-  // The message of release 0.4 would advise the user to restore the source.
-  if (flags.into !== undefined)
-    return exists
-      ? new Failure('--into requires Skein 0.5 on the managers', { next: ['skein upgrade'] })
-      : failure
   const isAmbiguous =
     flags.as === undefined
       ? [flags.from, flags.to, flags.stack, flags.snapshot].some(Boolean)

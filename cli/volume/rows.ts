@@ -1,7 +1,7 @@
 import type { Node, Volume, VolumeUsers } from '../../proto/index.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
-import { referenceTo } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { referenceTo } from '../../services/node/node.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 
 /** A volume as listed by `volume ls` and `volume inspect`. */

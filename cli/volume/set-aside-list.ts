@@ -1,6 +1,6 @@
 // The columns of `volume ls --set-aside`.
 import { humanSize } from '../../services/format/size.ts'
-import { setAsideFrom, setAsideOf } from '../../services/model/set-aside.ts'
+import { setAsideFrom, setAsideOf } from '../../services/data/set-aside.ts'
 import { ago } from '../output/ago.ts'
 import type { ListField } from '../output/list.ts'
 import { timeReport } from '../output/report.ts'

@@ -2,11 +2,11 @@
 // update, this ignores earlier failures and paused updates, which are often the reason for it.
 import { type Node, type Service, type Task, TaskState, type Volume } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { hasCrashed } from '../../services/model/crash.ts'
-import { CONFIRM_LIMIT_MS, hasHealthcheck, isMonitored } from '../../services/model/monitor.ts'
-import { isLostNode } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isJob } from '../../services/model/service.ts'
+import { hasCrashed } from '../../services/task/crash.ts'
+import { CONFIRM_LIMIT_MS, hasHealthcheck, isMonitored } from '../../services/release/monitor.ts'
+import { isLostNode } from '../../services/node/node.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isJob } from '../../services/service/service.ts'
 import {
   appliedAtMs,
   createdAtMs,
@@ -15,16 +15,17 @@ import {
   isStandalone,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { hasDefaultMonitor, MONITOR_MS } from '../../services/spec/default-monitor.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
-import { hasExitedEarly } from '../wait/early-exit.ts'
-import { SAME_FAILURES } from '../wait/memory.ts'
+import { hasExitedEarly } from '../../services/task/early-exit.ts'
+import { failureReason } from '../../services/release/failure-text.ts'
+import { RELEASE_POLICIES } from '../../services/release/policies.ts'
 import type { WatchedOperation } from '../wait/operation.ts'
-import { failureReason, type SlotView, slotsOf } from '../wait/view.ts'
+import { type SlotView, slotsOf } from '../wait/view.ts'
 
 /** A restored or moved volume, as of the current poll. */
 interface Changed {
@@ -49,8 +50,7 @@ export function startedTasks(
   /** A process that cannot use its data appears to be running until it exits. */
   function hasLasted(task: Task, periodMs: number): boolean {
     const key = `${task.id} ${task.status?.container?.pid}`
-    const sinceMs = runningSince.get(key) ?? clock.monotonic()
-    runningSince.set(key, sinceMs)
+    const sinceMs = runningSince.getOrInsertComputed(key, () => clock.monotonic())
     return clock.monotonic() - sinceMs >= periodMs && !isMonitored(task)
   }
 
@@ -71,7 +71,8 @@ export function startedTasks(
       )
       const seen = new Set([...(failures.get(slot.name) ?? []), ...failed.map(task => task.id)])
       failures.set(slot.name, seen)
-      if (failed[0] && seen.size >= SAME_FAILURES) throw failure(changed, slot.name, failed[0])
+      if (failed[0] && seen.size >= RELEASE_POLICIES.attended.crashes)
+        throw failure(changed, slot.name, failed[0])
       return false
     }
     // A move concerns neither the replicas that have their own data elsewhere, nor those that are

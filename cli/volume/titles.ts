@@ -1,6 +1,6 @@
 import { sanitizeLine } from '../../runtime/text.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isAnonymousVolumeName, volumeTitle } from '../../services/model/volume-title.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isAnonymousVolumeName, volumeTitle } from '../../services/data/volume-title.ts'
 import type { Api } from '../connection.ts'
 
 /** Returns what to print for each of these names that belongs to an anonymous volume. */

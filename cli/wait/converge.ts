@@ -2,17 +2,17 @@
 // Called from wait/run.ts.
 import type { Node, Service, Task } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
-import { awaitsEligibleNode } from '../../services/model/global.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { platformCheck } from '../../services/model/platform.ts'
-import { isJob } from '../../services/model/service.ts'
-import { nodeMatches } from '../../services/model/task-constraints.ts'
-import { isRunnable, isVacating } from '../../services/model/task.ts'
-import { isPaused, isUpdating } from '../../services/model/update.ts'
+import { awaitsEligibleNode } from '../../services/service/global.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { platformCheck } from '../../services/image/platform.ts'
+import { isJob } from '../../services/service/service.ts'
+import { nodeMatches } from '../../services/task/constraints.ts'
+import { isRunnable, isVacating } from '../../services/task/task.ts'
+import { isPaused, isUpdating } from '../../services/release/update.ts'
 import { isLargeEnough } from '../../services/resource/demand.ts'
 import { Exit } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
-import { type SlotProgressLine, lineOf, noteOf } from './lines.ts'
+import { type SlotProgressLine, lineOf, stageOf, troubleOf } from './lines.ts'
 import { type WaitHistory, updateWaitHistory } from './memory.ts'
 import {
   type WaitGoal,
@@ -22,7 +22,7 @@ import {
   unschedulableHookJob,
 } from './outcome.ts'
 import { type ServiceSnapshot, type SlotView, isUnplaceable, slotsOf } from './view.ts'
-import { withoutUnplaced } from '../../services/model/autoscale.ts'
+import { withoutUnplaced } from '../../services/service/autoscale.ts'
 
 /**
  * How long all remaining tasks must stay unschedulable before the scheduling problem is reported.
@@ -38,6 +38,8 @@ export interface ConvergenceProgress {
    * to report.
    */
   readonly note: string
+  /** Whether the note describes a normal step, which usually passes quickly. */
+  readonly isNotePassing?: boolean
   readonly lines: readonly SlotProgressLine[]
   /**
    * A task that has been unschedulable for some time. The caller can request a scheduling
@@ -93,6 +95,7 @@ export function checkConvergence(
   const names = new NodeNameLookup(nodes)
   const outcome = outcomeOf(goal, seen, nowMs)
   const isWatched = outcome.kind === 'waiting' && outcome.isWatched
+  const trouble = isWatched ? '' : troubleOf(service, tasks, missing)
   return {
     memory: next,
     progress: {
@@ -101,7 +104,8 @@ export function checkConvergence(
       wanted: slots.filter(slot => !slot.isSurplus).length,
       note: isWatched
         ? 'watching for crashes and 5xx responses'
-        : noteOf(service, tasks, missing, slots),
+        : trouble || stageOf(service, missing, slots),
+      isNotePassing: trouble === '',
       lines: slots.map(slot => lineOf(service, slot, names)),
       stuck: stuckMs >= UNPLACEABLE_MS ? begun[0]?.current[0] : undefined,
       ...(hasStuckHook && stuckMs >= UNPLACEABLE_MS && { hasStuckHook }),

@@ -1,18 +1,18 @@
 // Waits until the tasks of removed or stopped services have stopped.
 import type { Node, Service, Task, Wait } from '../../proto/index.ts'
-import { occupyingTasks } from '../../services/model/drain.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { occupyingTasks } from '../../services/node/drain.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { unlessMissing } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
 import { poll, type Polling, waitLimitMs } from './poll.ts'
-import { waitText } from '../../services/model/wait.ts'
+import { waitText } from '../../services/wait/wait.ts'
 import { oldTaskWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
 import { reporterFor } from './reporter.ts'
-import { stopOrderWait } from '../../services/model/stack-order.ts'
+import { stopOrderWait } from '../../services/stack/order.ts'
 
 const POLL_MS = 300
 const WAITS_MAX = 5

@@ -1,8 +1,8 @@
 // Reports the data that an update has left behind because its image declares other volumes. The
 // plan can predict that only for an image that a node already has.
 import type { Service } from '../../proto/index.ts'
-import { reportedVolumeChanges } from '../../services/model/image-volumes.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { reportedVolumeChanges } from '../../services/data/image-volumes.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { NodeNameLookup } from '../model/lookup.ts'

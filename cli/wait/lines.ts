@@ -1,18 +1,19 @@
 // Formats the progress messages that are shown while waiting for a service. Contains no convergence
 // logic.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
-import { hasCrashed } from '../../services/model/crash.ts'
-import { ignoredErrorText } from '../../services/model/migrations.ts'
-import { rolloutOf } from '../../services/model/rollout-record.ts'
-import { reasonText } from '../../services/model/rollout-text.ts'
-import { isRunnable, isTerminal, observedState, stateName } from '../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../services/model/update.ts'
+import { hasCrashed } from '../../services/task/crash.ts'
+import { ignoredErrorText } from '../../services/release/migrations.ts'
+import { rolloutOf } from '../../services/release/rollout-record.ts'
+import { reasonText } from '../../services/release/rollout-text.ts'
+import { isRunnable, isTerminal, observedState, stateName } from '../../services/task/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../services/release/update.ts'
 import type { NodeNameLookup } from '../model/lookup.ts'
-import { earlyExits } from './early-exit.ts'
-import { type SlotView, failureReason, isUnplaceable } from './view.ts'
+import { earlyExits } from '../../services/task/early-exit.ts'
+import { failureReason } from '../../services/release/failure-text.ts'
+import { type SlotView, isUnplaceable } from './view.ts'
 import { isExcusedFailure } from './watch.ts'
-import { waitText } from '../../services/model/wait.ts'
-import { stopWait, updateWait } from '../../services/model/stored-waits.ts'
+import { waitText } from '../../services/wait/wait.ts'
+import { stopWait, updateWait } from '../../services/wait/stored.ts'
 
 export type StatusMark = 'good' | 'busy' | 'bad' | 'wait'
 
@@ -32,15 +33,11 @@ export interface SlotProgressLine {
   readonly isPassing?: boolean
 }
 
-/**
- * Describes the state of the service as a whole. Returns an empty string if there is nothing to
- * report.
- */
-export function noteOf(
+/** Describes what holds up the service as a whole, or returns an empty string. */
+export function troubleOf(
   service: Service,
   tasks: readonly Task[],
   missing: readonly SlotView[],
-  slots: readonly SlotView[],
 ): string {
   const { updateReason } = rolloutOf(service)
   const wait = updateWait(service) ?? tasks.map(stopWait).find(Boolean)
@@ -51,8 +48,17 @@ export function noteOf(
     !isPaused(service) &&
     missing.some(slot => isExcusedFailure(service, slot.current.find(hasCrashed)))
   )
-    return 'retrying, because a dependency was unavailable when the new tasks failed'
-  if (wait) return waitText(wait)
+    return `retrying, because ${service.watch?.excusedBy || 'another service'} was down or had just started when the new tasks failed`
+  return wait ? waitText(wait) : ''
+}
+
+/** Describes the normal course of an update or a job, or returns an empty string. */
+export function stageOf(
+  service: Service,
+  missing: readonly SlotView[],
+  slots: readonly SlotView[],
+): string {
+  const { updateReason } = rolloutOf(service)
   if (isUpdating(service))
     return missing.length > 0 ? reasonText(updateReason) : 'monitoring the new tasks'
   if (missing.length > 0 && service.spec?.mode === 'replicatedJob') {

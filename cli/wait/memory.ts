@@ -1,12 +1,13 @@
 // The state that is preserved between convergence checks. It records when each condition began, and
 // remembers failures that may since have been pruned from the task history.
 import type { Service, Task } from '../../proto/index.ts'
-import { hasCrashed } from '../../services/model/crash.ts'
-import { earlyExits } from './early-exit.ts'
+import { hasCrashed } from '../../services/task/crash.ts'
+import { earlyExits } from '../../services/task/early-exit.ts'
+import { RELEASE_POLICIES } from '../../services/release/policies.ts'
 import type { SlotView } from './view.ts'
 
-/** Number of consecutive identical failures after which the CLI stops waiting. */
-export const SAME_FAILURES = 3
+/** The judge compares the reasons of all the failures that it is given. */
+const FAILURES_KEPT = RELEASE_POLICIES.attended.crashes
 
 export interface WaitHistory {
   readonly steadySinceMs: number | undefined
@@ -62,7 +63,7 @@ function collect(
     const known = (before.get(slot.key) ?? []).filter(task => task.specVersion === version)
     const ids = new Set(seen.map(task => task.id))
     const all = [...known.filter(task => !ids.has(task.id)), ...seen.toReversed()]
-    if (all.length > 0) collected.set(slot.key, all.slice(-SAME_FAILURES))
+    if (all.length > 0) collected.set(slot.key, all.slice(-FAILURES_KEPT))
   }
   return collected
 }

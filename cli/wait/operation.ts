@@ -4,7 +4,7 @@ import type { CommandContext } from '../context.ts'
 import type { Display } from '../output/progress.ts'
 import { poll } from './poll.ts'
 import { type Wait, WaitReason } from '../../proto/index.ts'
-import { waitOf, waitText } from '../../services/model/wait.ts'
+import { waitOf, waitText } from '../../services/wait/wait.ts'
 import { WaitReporter } from './reporter.ts'
 
 const POLL_MS = 250

@@ -9,41 +9,44 @@ import {
   type Task,
   TaskState,
 } from '../../proto/index.ts'
-import { hasCrashed } from '../../services/model/crash.ts'
+import { hasCrashed } from '../../services/task/crash.ts'
 import {
   CONFIRM_LIMIT_MS,
   SETTLE_MS,
   hasHealthcheck,
   isMonitored,
   hasPassedMonitoring,
-} from '../../services/model/monitor.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { rolloutOf } from '../../services/model/rollout-record.ts'
+} from '../../services/release/monitor.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { rolloutOf } from '../../services/release/rollout-record.ts'
 import {
   isCanarySlot,
   isRolloutHeld,
   isRolloutInProgress,
   rolloutOutcome,
-} from '../../services/model/rollout.ts'
-import { isJob } from '../../services/model/service.ts'
-import { isDesired, observedState } from '../../services/model/task.ts'
-import { isPausedManually, isRollback, pauseText, isUpdating } from '../../services/model/update.ts'
+} from '../../services/release/rollout.ts'
+import { isJob } from '../../services/service/service.ts'
+import { isDesired, observedState } from '../../services/task/task.ts'
+import {
+  isPausedManually,
+  isRollback,
+  pauseText,
+  isUpdating,
+} from '../../services/release/update.ts'
+import { earlyExits, hasExitedEarly, runMs } from '../../services/task/early-exit.ts'
+import { releaseCauseText, taskOfCause } from '../../services/release/cause.ts'
+import type { ReleaseEvidence, SlotEvidence } from '../../services/release/evidence.ts'
+import { judge } from '../../services/release/judge.ts'
+import { RELEASE_POLICIES, type ReleasePolicy } from '../../services/release/policies.ts'
 import { Exit } from '../failure.ts'
-import { EARLY_EXITS, earlyExits, hasExitedEarly, runMs } from './early-exit.ts'
-import { type WaitHistory, SAME_FAILURES } from './memory.ts'
-import { type SlotView, failureReason } from './view.ts'
-import { isHealthOverdue } from '../../services/model/first-health.ts'
-import { hasFailedToListen } from '../../services/model/listening.ts'
-import { servingText } from '../../services/model/serving-text.ts'
-import { hasFallenBack, isWatchOpen } from '../../services/model/working-revision.ts'
+import type { WaitHistory } from './memory.ts'
+import type { SlotView } from './view.ts'
+import { isHealthOverdue } from '../../services/data/first-health.ts'
+import { hasFailedToListen } from '../../services/task/listening.ts'
+import { servingText } from '../../services/release/serving-text.ts'
+import { hasFallenBack, isWatchOpen } from '../../services/release/working-revision.ts'
 import { isSuperseded } from './superseded.ts'
 import { isExcusedFailure } from './watch.ts'
-
-/**
- * How long to wait for unschedulable tasks when there is no terminal, and therefore no user who
- * could fix the cluster.
- */
-const UNPLACEABLE_END_MS = 15_000
 
 export interface WaitGoal {
   readonly serviceId: string
@@ -116,7 +119,7 @@ export interface EvaluatedSnapshot {
  * has failed, no node is suitable, or the service has been stable for long enough.
  */
 export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number): WaitOutcome {
-  const { service, tasks, slots, missing, isSteady, stuckMs, memory } = seen
+  const { service, tasks, slots, isSteady, memory } = seen
   if (service.stopped) {
     const reason = `${displayName(service)} was stopped while the command was waiting for it`
     return { kind: 'failed', exit: Exit.FAILED, reason, task: undefined }
@@ -127,8 +130,7 @@ export function outcomeOf(goal: WaitGoal, seen: EvaluatedSnapshot, nowMs: number
     ofLaterUpdate(goal, service) ??
     ofRollout(goal, seen) ??
     ofUpdate(goal, service, tasks, isSteady) ??
-    ofFailures(memory, slots, service) ??
-    ofPlacement(goal, service, missing, stuckMs) ??
+    ofTasks(goal, seen) ??
     ofSettling(memory, slots, service, nowMs)
   const isOpen = service.rollout !== null && isRolloutInProgress(service.rollout)
   if (outcome.kind !== 'done') return outcome
@@ -185,9 +187,12 @@ function ofRollout(
     logLines,
     hookJob: failedHookJob(rollout),
   })
-  const stuckJob = unschedulableHookJob(service)
-  if (stuckJob && !goal.isAttended && stuckMs >= UNPLACEABLE_END_MS)
-    return failed(Exit.UNPLACEABLE, `the task of ${stuckJob} cannot be scheduled`)
+  const job = unschedulableHookJob(service)
+  if (job) {
+    const unplaced = { waitedMs: stuckMs, cause: { kind: 'unplacedHook', job } } as const
+    const cause = judge({ slots: [], unplaced }, policyOf(goal))
+    if (cause) return failed(Exit.UNPLACEABLE, releaseCauseText(cause))
+  }
   if (phase === RolloutPhase.ROLLOUT_STOPPED) {
     const texts = [message, servingText(service, tasks)].filter(Boolean)
     return failed(Exit.FAILED, `${name}: ${texts.join('; ')}`)
@@ -275,72 +280,46 @@ function culprit(taskId: string | undefined, tasks: readonly Task[]): Task | und
   )
 }
 
-function ofFailures(
-  memory: WaitHistory,
-  slots: readonly SlotView[],
-  service: Service,
-): WaitOutcome | undefined {
-  if (rolloutOf(service).stage === RolloutStage.STAGE_ROLLING_BACK) return undefined
-  for (const slot of slots) {
-    if (slot.isDone || slot.isSurplus) continue
-    const failures = memory.failures.get(slot.key) ?? []
-    const last = failures.at(-1)
-    if (slot.abandoned !== undefined) {
-      return {
-        kind: 'failed',
-        exit: Exit.FAILED,
-        reason: `${slot.name} stopped and will not be restarted`,
-        task: last ?? slot.abandoned,
-      }
-    }
-    const overdue = slot.current.find(isHealthOverdue)
-    // An update reports this failure itself, after it has paused or rolled back.
-    if (overdue && !isUpdating(service))
-      return {
-        kind: 'failed',
-        exit: Exit.FAILED,
-        reason: `${slot.name} has not passed its health check, and keeps running because it may be recovering its data`,
-        task: overdue,
-      }
-    const exits = memory.exits.get(slot.key) ?? []
-    if (isExcusedFailure(service, last ?? exits.at(-1))) continue
-    if (exits.length >= EARLY_EXITS) {
-      return {
-        kind: 'failed',
-        exit: Exit.FAILED,
-        reason: `${slot.name} is not up: it keeps exiting with code 0`,
-        task: exits.at(-1),
-        isRetried: true,
-      }
-    }
-    const reasons = new Set(failures.map(failureReason))
-    // A migration has failed only once it is no longer retried.
-    if (failures.length >= SAME_FAILURES && reasons.size === 1 && !last?.isMigration) {
-      return {
-        kind: 'failed',
-        exit: Exit.FAILED,
-        reason: `${slot.name} failed ${SAME_FAILURES} times in a row`,
-        task: last,
-        isRetried: true,
-      }
-    }
-  }
-  return undefined
-}
-
-function ofPlacement(
-  goal: WaitGoal,
-  service: Service,
-  missing: readonly SlotView[],
-  stuckMs: number,
-): WaitOutcome | undefined {
-  if (goal.isAttended || stuckMs < UNPLACEABLE_END_MS) return undefined
-  const task = missing.find(slot => slot.current.length > 0)?.current[0]
+function ofTasks(goal: WaitGoal, seen: EvaluatedSnapshot): WaitOutcome | undefined {
+  const cause = judge(evidenceOf(seen), policyOf(goal))
+  if (!cause) return undefined
   return {
     kind: 'failed',
-    exit: Exit.UNPLACEABLE,
-    reason: `${missing.length} of ${displayName(service)}'s tasks cannot be scheduled`,
-    task,
+    exit: cause.kind === 'unplacedTasks' ? Exit.UNPLACEABLE : Exit.FAILED,
+    reason: releaseCauseText(cause),
+    task: taskOfCause(cause),
+    ...((cause.kind === 'crashLoop' || cause.kind === 'earlyExits') && { isRetried: true }),
+  }
+}
+
+function policyOf({ isAttended }: WaitGoal): ReleasePolicy {
+  return isAttended ? RELEASE_POLICIES.attended : RELEASE_POLICIES.unattended
+}
+
+function evidenceOf({ service, missing, stuckMs, memory }: EvaluatedSnapshot): ReleaseEvidence {
+  const slotEvidence = ({ key, name, current, abandoned }: SlotView): SlotEvidence => {
+    const crashes = memory.failures.get(key) ?? []
+    const last = crashes.at(-1)
+    return {
+      name,
+      crashes,
+      earlyExits: memory.exits.get(key) ?? [],
+      isMigration: last?.isMigration === true,
+      // The message shows this task's output, and a crash explains more than a later stop.
+      abandoned: abandoned && (last ?? abandoned),
+      // An update reports this failure itself, after it has paused or rolled back.
+      healthOverdue: isUpdating(service) ? undefined : current.find(isHealthOverdue),
+    }
+  }
+  const isRollingBack = rolloutOf(service).stage === RolloutStage.STAGE_ROLLING_BACK
+  const task = missing.find(slot => slot.current.length > 0)?.current[0]
+  return {
+    slots: isRollingBack ? [] : missing.filter(slot => !slot.isSurplus).map(slotEvidence),
+    isExcused: each => isExcusedFailure(service, each),
+    unplaced: {
+      waitedMs: stuckMs,
+      cause: { kind: 'unplacedTasks', service: displayName(service), count: missing.length, task },
+    },
   }
 }
 

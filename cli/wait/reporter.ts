@@ -1,8 +1,8 @@
 // Reports the waits of a command that has no progress display, so that it never hangs silently.
 import type { Wait } from '../../proto/index.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
-import { waitText } from '../../services/model/wait.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
+import { waitText } from '../../services/wait/wait.ts'
 import type { Sink } from '../context.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Display } from '../output/progress.ts'

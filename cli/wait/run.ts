@@ -2,37 +2,42 @@
 import {
   type Explanation,
   RolloutPhase,
+  type Schedule,
   type Service,
   type Task,
   TaskState,
   WaitReason,
 } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { rolloutText } from '../../services/model/rollout.ts'
-import { updateWait } from '../../services/model/stored-waits.ts'
-import { appliedAtMs, taskName } from '../../services/model/task.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { rolloutText } from '../../services/release/rollout.ts'
+import { isManual } from '../../services/schedule/manual.ts'
+import { updateWait } from '../../services/wait/stored.ts'
+import { appliedAtMs, taskName } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Exit, Failure } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import { elapsedText } from '../output/ago.ts'
-import { type Display, canRedraw } from '../output/progress.ts'
+import { type Display, canRedraw, PASSING_MS } from '../output/progress.ts'
 import { explanationLines } from '../output/explanation.ts'
+import { namesText } from '../../services/format/counted.ts'
+import { BlockedFailure } from './blocked.ts'
 import type { ServiceWaitGroup } from './wait-group.ts'
 import { type ConvergenceProgress, checkConvergence } from './converge.ts'
-import { EARLY_EXIT_ADVICE, hasExitedEarly } from './early-exit.ts'
+import { hasExitedEarly } from '../../services/task/early-exit.ts'
+import { failureReason } from '../../services/release/failure-text.ts'
 import { ServiceFeed } from './feed.ts'
 import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
 import type { WaitGoal } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
 import { RevisionWaitFailure } from './revision-failure.ts'
-import { failureReason, type ServiceSnapshot } from './view.ts'
+import type { ServiceSnapshot } from './view.ts'
 import { errorExcerpt } from '../../services/logs/crash-output.ts'
-import { waitText } from '../../services/model/wait.ts'
+import { waitText } from '../../services/wait/wait.ts'
 import { serviceWaits, watchWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
-import { startOrderWait } from '../../services/model/stack-order.ts'
-import { rollbackCommand } from '../../services/model/rollback-command.ts'
+import { startOrderWait } from '../../services/stack/order.ts'
+import { rollbackCommand } from '../../services/release/rollback-command.ts'
 
 /**
  * Maximum delay between convergence checks. Some outcomes, such as a timeout or the end of the
@@ -46,7 +51,11 @@ export interface WaitOptions {
    * otherwise.
    */
   readonly timeoutMs?: number | undefined
-  readonly action: WaitGoal['action']
+  /**
+   * `restore` is the update that ends a rollback with data. Only its checkpoint can undo it.
+   * `watch` is an earlier command's update, which can still fail.
+   */
+  readonly action: WaitGoal['action'] | 'restore' | 'watch'
   /**
    * The group of services that are starting together, including this one. Omitted for a single
    * service.
@@ -72,7 +81,7 @@ export async function waitForService(
   const goal: WaitGoal = {
     serviceId: service.id,
     version: service.meta?.version ?? 0,
-    action: options.action,
+    action: options.action === 'restore' || options.action === 'watch' ? 'update' : options.action,
     isAttended,
     written: service,
     awaitsWatch: options.awaitsWatch === true,
@@ -89,7 +98,7 @@ export async function waitForService(
   let explained = ''
   try {
     for (;;) {
-      if (interrupt.aborted) throw interrupted(name, options.action)
+      if (interrupt.aborted) throw interrupted(name, goal.action)
       const snapshot = feed.snapshot()
       if (snapshot !== undefined) {
         const seen = checkConvergence(goal, memory, snapshot, clock.monotonic())
@@ -99,16 +108,21 @@ export async function waitForService(
           now === undefined ? '' : rolloutText(now, isAttended ? clock.now() : undefined)
         const order = now && startOrderWait(now, snapshot.tasks, clock.now())
         const note = waits || (order ? waitText(order) : '')
-        last = note === '' ? seen.progress : { ...seen.progress, note }
+        last = note === '' ? seen.progress : { ...seen.progress, note, isNotePassing: true }
         display.show(service.id, last)
         options.companions?.noteHealth(name, last.outcome.kind === 'failed', clock.monotonic())
         if (last.outcome.kind === 'done') {
           const tookMs = clock.monotonic() - startMs
           options.companions?.up(service.id, clock.monotonic(), lastStartMs(snapshot))
-          const verdict = verdictOf(now, options.action)
-          display.print(
-            `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
-          )
+          const isUnchanged = options.action === 'keep' || options.action === 'watch'
+          const wasUp = isUnchanged && tookMs < PASSING_MS
+          const verdict = wasUp ? '' : verdictOf(now, goal.action)
+          if (!context.isBrief || !wasUp)
+            display.print(
+              now?.spec?.schedule
+                ? `${name}: ${triggerText(name, now.spec.schedule)}`
+                : `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
+            )
           return now
         }
         if (last.outcome.kind === 'awaitingPromotion') {
@@ -133,8 +147,7 @@ export async function waitForService(
           ) === true
         if (last.outcome.kind === 'failed' && !mayRecover) {
           options.companions?.failed(service.id, last.outcome.exit)
-          const canUndo = options.action === 'update' && Boolean(snapshot.service?.previousSpec)
-          throw await failed(api, last, names, now ?? service, canUndo)
+          throw await failed(api, last, names, now ?? service, options.action)
         }
         const isWaiting = now !== undefined && awaitsOthers(now, options, clock.monotonic())
         const exit = options.companions?.waits(service.id, isWaiting)
@@ -142,7 +155,7 @@ export async function waitForService(
           display.print(`${name} ${waits}`)
           return undefined
         }
-        if (exit !== undefined) throw blockedByDependencies(name, waits || last.note, exit)
+        if (exit !== undefined) throw blocked(now ?? service, waits || last.note, exit, options)
         if (last.stuck !== undefined && explained !== last.stuck.id) {
           explained = last.stuck.id
           const explanation = await explain(api, last.stuck)
@@ -158,6 +171,12 @@ export async function waitForService(
     operation.done()
     feed.stop()
   }
+}
+
+function triggerText(name: string, schedule: Schedule): string {
+  return isManual(schedule)
+    ? `ready; to run it: skein job run ${name}`
+    : `scheduled for "${schedule.cron}"`
 }
 
 /** The runs of a scheduled job are not part of a deploy. */
@@ -184,12 +203,15 @@ function interrupted(name: string, action: WaitGoal['action']): Failure {
   })
 }
 
-/**
- * Builds the error for a service whose dependencies have failed. The managers will still start the
- * service once the dependencies recover.
- */
-function blockedByDependencies(name: string, waits: string, exit: Exit): Failure {
-  return new Failure(`${name} ${waits}`, { exit, next: [`skein why ${name}`] })
+/** Builds the error for a service that cannot continue, because others have failed. */
+function blocked(service: Service, waits: string, exit: Exit, options: WaitOptions): Failure {
+  const name = displayName(service)
+  // The stored wait may still describe a failed dependency as running.
+  const failing = (service.spec?.rollout?.dependsOn ?? [])
+    .map(each => each.service)
+    .filter(each => options.companions?.isFailing(each))
+  const text = failing.length > 0 ? `is waiting for ${namesText(failing)}` : waits
+  return new BlockedFailure(`${name} ${text}`, { exit, next: [`skein why ${name}`] })
 }
 
 /** Describes the first of the service's waits. The others usually have the same cause. */
@@ -226,7 +248,7 @@ async function failed(
   progress: ConvergenceProgress,
   names: NodeNameLookup,
   service: Service,
-  canUndo: boolean,
+  action: WaitOptions['action'],
 ): Promise<Failure> {
   const [name, rollback] = [displayName(service), rollbackCommand(service)]
   if (progress.outcome.kind !== 'failed') throw new Error('expected a failed outcome')
@@ -239,14 +261,18 @@ async function failed(
       why: explanation === undefined ? [fallback] : explanationLines(explanation),
       next: [
         `skein why ${name}`,
-        canUndo ? `to roll back: ${rollback}` : `to remove the service: skein service rm ${name}`,
+        ...((action === 'update' || action === 'watch') && service.previousSpec
+          ? [`to roll back: ${rollback}`]
+          : []),
+        ...(action === 'create' ? [`to remove the service: skein service rm ${name}`] : []),
       ],
     })
   }
   const why = task === undefined ? lastLines(logLines) : taskWhy(task, names)
+  const canUndo = !verdict?.isFirstRevision && action !== 'restore'
   const next = hookJob
     ? [`skein logs ${hookJob}`, `skein service ps --no-trunc ${hookJob}`]
-    : nextSteps(name, exit, task, verdict?.isFirstRevision ? undefined : rollback)
+    : nextSteps(name, exit, task, canUndo ? rollback : undefined)
   if (!verdict) return new Failure(reason, { exit, why, next })
   const { failure, serving = '', inspect } = verdict
   const details = {
@@ -256,6 +282,9 @@ async function failed(
   }
   return new RevisionWaitFailure(reason, details, serving)
 }
+
+const EARLY_EXIT_ADVICE =
+  'to run the command only once, set restart: "no" in the compose file or pass --restart-condition none; if it is a server, run it in the foreground'
 
 /** Describes why a task failed: the reason, exit code, node and last log lines. */
 export function taskWhy(task: Task, names: NodeNameLookup): readonly string[] {
@@ -300,6 +329,9 @@ export function nextSteps(
  */
 function inspectionStep(name: string, task: Task | undefined): string {
   const status = task?.status
+  const { imageId = '', imageDigest = '' } = task?.spec?.container ?? {}
+  if (status?.reason === 'image' && imageId !== '' && imageDigest === '')
+    return 'the image was built in the cluster, and no registry has it; to build it again, run: skein deploy'
   if (status?.reason === 'image')
     return 'check the image name and tag; for a private registry, run docker login and retry with --with-registry-auth'
   if (status?.reason === 'other-platform')

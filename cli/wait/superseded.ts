@@ -1,7 +1,7 @@
 // Detects that a later update has replaced the change that a command is waiting for.
 import type { Service, ServiceSpec } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { withPlainBinds } from '../../services/model/bound-volume.ts'
+import { withPlainBinds } from '../../services/data/bound-volume.ts'
 
 /**
  * An update that builds on the change, such as a scale or another variable, does not supersede it.

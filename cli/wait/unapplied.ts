@@ -3,14 +3,14 @@ import type { Node, Service } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { servesNoPublishedPort, silenceText } from '../../services/model/listening.ts'
+import { servesNoPublishedPort, silenceText } from '../../services/task/listening.ts'
 import {
   networkProblemLines,
   nodeNetworkProblems,
   unavailablePorts,
-} from '../../services/model/network-problems.ts'
-import { displayName, nodeName } from '../../services/model/object-names.ts'
-import { isRunnable } from '../../services/model/task.ts'
+} from '../../services/net/problems.ts'
+import { displayName, nodeName } from '../../services/kinds/object-names.ts'
+import { isRunnable } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { Failure, unlessMissing } from '../failure.ts'

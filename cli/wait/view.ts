@@ -1,21 +1,14 @@
 import { type Node, type Service, type Task, TaskState } from '../../proto/index.ts'
-import { staysCompleted } from '../../services/model/completion.ts'
-import { eligibleNodes } from '../../services/model/global.ts'
-import { specName } from '../../services/model/object-names.ts'
-import { abandonedTask, isCompleteAfterRollback } from '../../services/model/restart.ts'
-import { isCanarySlot } from '../../services/model/rollout.ts'
-import { isBetweenRuns, isGlobal, isJob, desiredReplicas } from '../../services/model/service.ts'
-import {
-  hasCompleted,
-  isRunnable,
-  isTerminal,
-  isDesired,
-  observedState,
-} from '../../services/model/task.ts'
-import { isDirty } from '../../services/model/outdated.ts'
+import { staysCompleted } from '../../services/task/completion.ts'
+import { eligibleNodes } from '../../services/service/global.ts'
+import { specName } from '../../services/kinds/object-names.ts'
+import { abandonedTask, isCompleteAfterRollback } from '../../services/task/restart.ts'
+import { isCanarySlot } from '../../services/release/rollout.ts'
+import { isBetweenRuns, isGlobal, isJob, desiredReplicas } from '../../services/service/service.ts'
+import { hasCompleted, isRunnable, isDesired, observedState } from '../../services/task/task.ts'
+import { isDirty } from '../../services/task/outdated.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
-import { hasExitedEarly } from './early-exit.ts'
-import { failsHealthCheck } from '../../services/model/group-health.ts'
+import { failsHealthCheck } from '../../services/group/health.ts'
 
 /**
  * The cluster state that a convergence check evaluates. `service` is undefined if the service was
@@ -191,18 +184,4 @@ export function newestFirst(a: Task, b: Task): number {
     (b.meta?.createdAtMs ?? 0) - (a.meta?.createdAtMs ?? 0) ||
     (a.id < b.id ? 1 : -1)
   )
-}
-
-/**
- * Returns a one-line failure reason, such as `exited with code 3`, `out of memory`, or the Docker
- * Engine error.
- */
-export function failureReason(task: Task): string {
-  const container = task.status?.container
-  if (container?.oomKilled === true) return 'out of memory'
-  const error = task.status?.error ?? ''
-  if (error !== '') return error
-  if (hasExitedEarly(task)) return 'exited with code 0 soon after starting'
-  if (container != null && container.exitCode !== 0) return `exited with code ${container.exitCode}`
-  return isTerminal(observedState(task)) ? (task.status?.message ?? '') : ''
 }

@@ -1,4 +1,4 @@
-import { RECOVERY_MS } from '../../services/model/monitor.ts'
+import { RECOVERY_MS } from '../../services/release/monitor.ts'
 import { Exit } from '../failure.ts'
 
 /** How long the managers get to fail the rest of a group, which explains more than a wait does. */
@@ -49,6 +49,10 @@ export class ServiceWaitGroup {
   noteHealth(name: string, isFailing: boolean, nowMs: number): void {
     if (!isFailing) this.#failingSinceMs.delete(name)
     else if (!this.#failingSinceMs.has(name)) this.#failingSinceMs.set(name, nowMs)
+  }
+
+  isFailing(name: string): boolean {
+    return this.#failingSinceMs.has(name)
   }
 
   /** Whether a member of a group, such as `db.1`, belongs to a service that keeps failing. */

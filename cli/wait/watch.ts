@@ -1,10 +1,10 @@
 // What commands report about the watch of a new revision. @see docs/design/fallback.md
 import { type Service, type Task, WaitReason } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { appliedAtMs } from '../../services/model/task.ts'
-import { WATCH_MS } from '../../services/model/working-revision.ts'
-import { watchEndMs } from '../../services/model/working-revision.ts'
-import { waitCause, waitOf } from '../../services/model/wait.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { appliedAtMs } from '../../services/task/task.ts'
+import { WATCH_MS } from '../../services/release/working-revision.ts'
+import { watchEndMs } from '../../services/release/working-revision.ts'
+import { waitCause, waitOf } from '../../services/wait/wait.ts'
 
 /** Returns the notice that the watch continues, or '' if none of the services is watched. */
 export function watchNotice(services: readonly Service[], nowMs: number): string {
@@ -21,7 +21,7 @@ export function watchText(names: string, leftMs = WATCH_MS): string {
   return `${waitCause(waitOf(WaitReason.WAIT_WATCH, { subject: names }))} for up to ${seconds}s`
 }
 
-/** Whether the managers attribute the task's failure to a dependency, or are likely to. */
+/** Whether the managers attribute the task's failure to another service, or are likely to. */
 export function isExcusedFailure({ watch }: Service, task: Task | undefined): boolean {
   if (!watch || !task || watch.excusedAtMs <= watch.startedAtMs) return false
   return Math.min(appliedAtMs(task), watch.checkedAtMs) <= watch.excusedAtMs

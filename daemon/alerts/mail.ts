@@ -1,5 +1,5 @@
 // Sends a notification over SMTP. This module is loaded on first use, because nodemailer is large.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { hostname } from 'node:os'
@@ -84,7 +84,7 @@ async function converse(
   const to = [...mailAddresses(url, 'to')]
   const message = renderMessage(notification)
   // Mail systems discard a retry that has the same ID as a message that they delivered.
-  const id = createHash('sha256').update(notification.id).digest('hex').slice(0, 32)
+  const id = hash('sha256', notification.id).slice(0, 32)
   const mail = new MailComposer({
     from: { name: 'Skein', address: from },
     to,

@@ -21,6 +21,7 @@ import type { AgentEndpointTables } from '../../agent/tables/tables.ts'
 import { hostCommands as commands } from '../../agent/tools/commands.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import { sleep, systemClock as clock } from '../../runtime/clock.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { systemFs as fs } from '../../runtime/fs.ts'
 import { silentLog as log } from '../../runtime/log.ts'
 import { systemRandom as random } from '../../runtime/random.ts'
@@ -76,7 +77,7 @@ function balancersOf(
         .flat()
         .flatMap(each => (each?.family === 'IPv4' ? each.address : [])),
     async steerProxy(endpoints) {
-      const config = new TextDecoder().decode(await fs.read(join(proxyDir, CONFIG_FILE)))
+      const config = decodeUtf8(await fs.read(join(proxyDir, CONFIG_FILE)))
       const changes = steerCommands(config, endpoints)
       if (changes.length === 0) return
       const deps = { clock, sockets: systemHaproxySockets }

@@ -1,5 +1,6 @@
 // The list of host checks. `skein doctor` prints their findings, and `swarm init` and `swarm join`
 // stop on a fault and print each note as a warning.
+import { credentials } from '@grpc/grpc-js'
 import { socketPath } from '../api/local/control-socket.ts'
 import type { DaemonConfig } from '../options.ts'
 import { checkEngineDisks } from './engine-disk.ts'
@@ -7,13 +8,14 @@ import { checkEngine } from './engine.ts'
 import type { HostFinding, RunProgram } from './finding.ts'
 import { checkFirewall } from './firewall.ts'
 import { checkDisk } from './host.ts'
-import { checkIdentity } from './identity.ts'
 import { checkManager } from './managers.ts'
 import { checkNetworking } from './network.ts'
 import { checkPortOwners, checkPorts } from './ports.ts'
 import { checkPrograms } from './programs.ts'
 import { checkProxy } from './proxy.ts'
 import { checkWireguard } from './wireguard.ts'
+import { oneOff } from '../../proto/one-off.ts'
+import { CLONE_REMEDY } from '../../services/node/clone.ts'
 
 /** The host to check. */
 export interface CheckedHost {
@@ -59,7 +61,19 @@ const NOT_ROOT: HostFinding = {
   next: 'sudo skein doctor',
 }
 
+const LIMIT_MS = 3_000
+
 /** Runs all checks concurrently. */
 export async function checkHost(host: CheckedHost): Promise<readonly HostFinding[]> {
   return (await Promise.all(CHECKS.map(async check => check(host)))).flat()
+}
+
+/** Checks whether the managers have rejected this host as a clone of another node. */
+async function checkIdentity(controlSocket: string): Promise<readonly HostFinding[]> {
+  const local = oneOff('Local', `unix:${controlSocket}`, credentials.createInsecure(), LIMIT_MS)
+  // Other checks report a daemon that does not respond.
+  const info = await local.info({}).catch(() => undefined)
+  if (!info?.clone) return []
+  const text = `this host is a clone of node ${info.nodeId}, so its tasks were stopped`
+  return [{ part: 'identity', verdict: 'fault', text, next: CLONE_REMEDY }]
 }

@@ -17,7 +17,7 @@ const since = (minimum: string, pattern = / v(\d[\d.]*)/, flag = '--version') =>
 })
 
 const TOOLS: readonly HostTool[] = [
-  // For alternative device names. Releases before 5.8 print only a date, which results in a note.
+  // For alternative device names. Versions before 5.8 print only a date, which results in a note.
   { name: 'ip', ...since('5.5', /iproute2-v?(\d[\d.]*)/, '-V') },
   // Part of the same package as ip.
   { name: 'bridge' },
@@ -30,6 +30,7 @@ const TOOLS: readonly HostTool[] = [
   { name: 'flock' },
   { name: 'sysctl' },
   { name: 'nsenter' },
+  { name: 'tc', purpose: 'to run sealed copies of stacks' },
   // For a negative --modify-window, and --sparse with --inplace.
   { name: 'rsync', purpose: 'to move volumes', ...since('3.1.3', /version v?(\d[\d.]*)/) },
   {

@@ -4,7 +4,7 @@ import type { BundleStore } from '../../agent/bundles/store.ts'
 import { make } from '../../proto/codec.ts'
 import { transferFrames } from '../../proto/frame-transfer.ts'
 import { type EngineCall, v1 } from '../../proto/index.ts'
-import { BUNDLES_ROUTE } from '../../services/model/bundle-transfer.ts'
+import { BUNDLES_ROUTE } from '../../services/project/bundle-transfer.ts'
 import type { EngineHttpResponse } from './http.ts'
 import type { ImageDeps } from './image.ts'
 

@@ -140,10 +140,7 @@ export async function loadImage(
   return loadedId(responseText)
 }
 
-/**
- * Requests the image version that a task must run.
- * @throws StatusError Unimplemented if the leader does not track image versions
- */
+/** Requests the image version that a task must run. */
 export async function claimImage(
   deps: Pick<ImageDeps, 'clock' | 'open'>,
   imageClaim: ImageClaim,

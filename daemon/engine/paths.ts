@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type PathKind, systemHostFiles } from '../../runtime/host-files.ts'
 import type { HostPaths, PathFacts } from '../../runtime/host-paths.ts'
-import { PATHS_PER_REQUEST, PATHS_ROUTE } from '../../services/model/paths-request.ts'
+import { PATHS_PER_REQUEST, PATHS_ROUTE } from '../../services/data/paths-request.ts'
 import { FILE_MAX_BYTES } from '../../services/docker/containers/stored-files.ts'
 
 /**
@@ -16,7 +16,7 @@ export async function hostPathsResponse(request: string, host: HostPaths): Promi
     if (!path.startsWith('/')) continue
     if (query.has('digest')) {
       const file = await systemHostFiles.read(await host.locate(path), FILE_MAX_BYTES)
-      if (file) found[path] = { digest: createHash('sha256').update(file.data).digest('hex') }
+      if (file) found[path] = { digest: hash('sha256', file.data) }
       continue
     }
     const seen = await (query.has('state') ? host.facts(path) : host.kind(path))

@@ -13,6 +13,7 @@ import { abortAfter } from '../../runtime/deadline.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
 import { readBody } from '../../runtime/read-body.ts'
+import { retryAfterMs } from '../../runtime/retry-after.ts'
 import type { RegistryRequest } from '../../services/docker/images/rate-limits.ts'
 import {
   type Fetch,
@@ -61,7 +62,9 @@ export async function readRetryAfter(
   let delayMs: number | undefined
   // The token service may also be the one that limits requests.
   const onResponse = ({ status, headers }: Response): void => {
-    if (status === 429) delayMs = retryAfterMs(headers, deps.clock.now())
+    // A date is compared with the server's clock if possible.
+    const nowMs = Date.parse(headers.get('date') ?? '') || deps.clock.now()
+    if (status === 429) delayMs = retryAfterMs(headers.get('retry-after'), nowMs)
   }
   return within(deps.clock, LIMIT_MS, async signal => {
     for (const session of await sessionsFor(deps, request, signal, onResponse))
@@ -128,15 +131,6 @@ async function sessionsFor(
     const origin = `${scheme}://${url.host}`
     return new RegistrySession({ ...location, origin }, credentials, request, signal)
   })
-}
-
-/** Parses seconds or an HTTP date. A date is compared with the server's clock if possible. */
-function retryAfterMs(headers: Headers, nowMs: number): number | undefined {
-  const value = headers.get('retry-after') ?? ''
-  const delayMs = /^\d+(?:\.\d+)?$/.test(value)
-    ? Number(value) * 1_000
-    : Date.parse(value) - (Date.parse(headers.get('date') ?? '') || nowMs)
-  return Number.isNaN(delayMs) ? undefined : Math.max(0, delayMs)
 }
 
 function usesProxy(engine: EngineRegistrySettings, { host, hostname }: URL): boolean {

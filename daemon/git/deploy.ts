@@ -90,7 +90,7 @@ function hostFlag({ apiListen, apiCertificate }: DeployDeps): string {
 function deployArguments(request: GitDeployRequest): readonly string[] {
   return [
     ['--progress=plain', 'deploy', `--name=${request.stack}`, `--message=${request.message}`],
-    ['--atomic', '--prune', '--build', '--resolve-image=never', '--detach'],
+    ['--atomic', '--prune', '--resolve-image=never', '--detach'],
     ...(request.force ? ['--force'] : []),
     ...(request.skipsCheckpoint ? ['--no-checkpoint'] : []),
     ...request.files.map(file => `--file=${file}`),

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { posix } from 'node:path'
 import { StatusError } from '../../runtime/errors.ts'
-import { isWithin } from '../../services/model/host-path.ts'
+import { isWithin } from '../../services/data/host-path.ts'
 import type { GitLimits } from './limits.ts'
 
 const ENTRY = /^(\d+) (\w+) (\w+) +(\S+)\t(.*)$/s

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
 import { asObject, tryParseJson } from '../../runtime/json.ts'
@@ -44,7 +45,7 @@ export function removeAddresses(fs: Fs, dataDir: string): Promise<void> {
 
 /** @throws StatusError DataLoss, with the file's path, if the file is missing or corrupt */
 export async function readAddresses(fs: Fs, dataDir: string): Promise<StoredAddresses> {
-  const stored = asObject(tryParseJson(new TextDecoder().decode(await fs.read(file(dataDir)))))
+  const stored = asObject(tryParseJson(decodeUtf8(await fs.read(file(dataDir)))))
   const { address, dataPathAddress = address, localAddress, managers, listen, device, mac } = stored
   if (typeof address === 'string' && typeof dataPathAddress === 'string' && isStringArray(managers))
     return {

@@ -1,8 +1,8 @@
 // Exports and imports the built images and project files of a cluster backup.
 import { Readable } from 'node:stream'
 import { BundleStore } from '../../agent/bundles/store.ts'
-import { contentBackup } from '../../manager/nodes/content/backup.ts'
-import type { ContentDeps } from '../../manager/nodes/content/content.ts'
+import { contentBackup } from '../../manager/images/backup.ts'
+import type { ContentDeps } from '../../manager/images/content.ts'
 import { make } from '../../proto/codec.ts'
 import { readContentFile } from '../../proto/content-file.ts'
 import type { EngineFrames } from '../../proto/frame-stream.ts'

@@ -1,5 +1,6 @@
 // Reads and validates the options for storing the cluster state in an external etcd. This runs
 // before anything is started.
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import type { EtcdPlacement } from '../../manager/state/etcd/member.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
@@ -43,16 +44,17 @@ export async function etcdPlacement(
     throw invalidOption('--etcd-cert-file', 'must be set together with --etcd-cert-key-file')
   if ((password === undefined) !== (etcdUser === ''))
     throw invalidOption('--etcd-user', 'must be set together with --etcd-password-file')
-  const readPassword = async (): Promise<string> => textOf(await fs.read(etcdPasswordFile)).trim()
+  const readPassword = async (): Promise<string> =>
+    decodeUtf8(await fs.read(etcdPasswordFile)).trim()
   return {
     endpoints: endpointsOf(etcdEndpoints, caPem !== undefined || certPem !== undefined),
     prefix: prefixOf(config.etcdPrefix),
-    dataKeys: dataKeysOf(textOf(keys), etcdDataKeyFile),
+    dataKeys: dataKeysOf(decodeUtf8(keys), etcdDataKeyFile),
     leaseSeconds: config.etcdLeaseSeconds,
     ...(caPem && { caPem }),
     ...(certPem && { certPem }),
     ...(keyPem && { keyPem }),
-    ...(password && { user: etcdUser, password: textOf(password).trim(), readPassword }),
+    ...(password && { user: etcdUser, password: decodeUtf8(password).trim(), readPassword }),
   }
 }
 
@@ -98,8 +100,6 @@ function dataKeysOf(text: string, path: string): EtcdPlacement['dataKeys'] {
     `${path} must contain one base64-encoded ${KEY_BYTES}-byte key per line; generate a key with: head -c 32 /dev/urandom | base64`,
   )
 }
-
-const textOf = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes)
 
 function invalidOption(option: string, message: string): StatusError {
   return new StatusError('InvalidArgument', `${option}: ${message}`)

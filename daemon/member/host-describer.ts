@@ -1,7 +1,7 @@
 // The part of a node's description that comes from its host, configuration and certificate.
 import { isIPv4 } from 'node:net'
 import type { AgentDeps } from '../../agent/agent.ts'
-import type { Identity } from '../../agent/identity/identity.ts'
+import { type Identity, issuingRoot } from '../../agent/identity/identity.ts'
 import { EngineNat } from '../../agent/network/host-firewall/engine-nat.ts'
 import { HostFactsReader } from '../../agent/network/kernel/facts.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
@@ -11,10 +11,11 @@ import { systemHostPaths } from '../../runtime/host-paths.ts'
 import type { NodeListeners } from '../../services/net/reserved-ports.ts'
 import type { Interfaces } from '../host/choose-addresses.ts'
 import { listenersOf, readSshPorts } from '../host/ports.ts'
-import { type StoredAddresses, sourceAddress } from '../host/stored-addresses.ts'
+import { sourceAddress, type StoredAddresses } from '../host/stored-addresses.ts'
 import { BUILD, VERSION } from '../version.ts'
 import type { NodeDeps } from './options.ts'
-import { type TrustFacts, trustFacts } from './trust-facts.ts'
+import type { NodeDescription } from '../../proto/index.ts'
+import { rootDigest } from '../../proto/join-token.ts'
 
 export interface HostDescriberOptions extends NodeDeps {
   /** Returns the addresses at which other nodes reach this host. */
@@ -25,6 +26,8 @@ export interface HostDescriberOptions extends NodeDeps {
   /** The node's current identity. */
   readonly currentIdentity: () => Identity
 }
+
+type TrustFacts = Pick<NodeDescription, 'certificateIssuer' | 'trustedRoots'>
 
 export class HostDescriber {
   readonly #options: HostDescriberOptions
@@ -82,3 +85,15 @@ export class HostDescriber {
 
 const hasIpv6 = (interfaces: Interfaces): boolean =>
   Object.values(interfaces).some(addresses => addresses?.some(({ family }) => family === 'IPv6'))
+
+/**
+ * Returns the root CA that issued a node's certificate and the root CAs that the node trusts. Root
+ * rotation uses both to track its progress.
+ */
+function trustFacts({ certificatePem, rootPems }: Identity): TrustFacts {
+  const issuer = issuingRoot(certificatePem, rootPems)
+  return {
+    certificateIssuer: issuer === undefined ? '' : rootDigest(issuer),
+    trustedRoots: rootPems.map(rootDigest),
+  }
+}

@@ -1,10 +1,7 @@
 // Sends a manager's requests to certificate authorities, name servers, routed host names and
 // alert channels.
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from 'node:http'
-import { request as httpsRequest } from 'node:https'
-import { checkServerIdentity } from 'node:tls'
-import { HttpsProxyAgent } from 'https-proxy-agent'
-import { getProxyForUrl } from 'proxy-from-env'
+import { Agent, request as httpsRequest } from 'node:https'
 import type { InternetClient, InternetResponse } from '../../manager/certificates/internet.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { withTimeout } from '../../runtime/deadline.ts'
@@ -30,33 +27,21 @@ export const internetClient: InternetClient = {
     const isPlain = protocol === 'http:' && allowHttp === true
     if (protocol !== 'https:' && !isPlain) throw new Error(`${url} is not an https:// URL`)
     // Plain HTTP is for private networks, and a proxy could read its credentials.
-    const proxy = isPlain ? undefined : proxyFor(url)
-    return exchange(REQUEST_LIMITS, limit => {
-      const signal = cancelled ? AbortSignal.any([limit, cancelled]) : limit
+    const proxy = isPlain ? undefined : configuredProxy()
+    return exchange(REQUEST_LIMITS, cancelled, signal => {
       const options = { method, headers: { ...HEADERS, ...headers }, signal }
       if (isPlain) return httpRequest(url, { ...options, agent: false }).end(body)
-      const request: ClientRequest = httpsRequest(url, {
-        ...options,
-        ...(rootPem === '' ? {} : { ca: rootPem }),
-        agent: proxy ? new HttpsProxyAgent(proxy, { signal }) : false,
-        // The agent omits the host, so an IP address would be verified as "localhost".
-        checkServerIdentity: (_, peer) => checkServerIdentity(request.host, peer),
-      })
-      // The agent would otherwise present the proxy's response as the server's.
-      request.on('proxyConnect', ({ statusCode }: { statusCode: number }) => {
-        if (statusCode !== 200)
-          request.destroy(new Error(`CONNECT failed with status ${statusCode}`))
-      })
-      return request.end(body)
+      const agent = proxy ? agentFor(proxy) : false
+      return httpsRequest(url, { ...options, ...(rootPem && { ca: rootPem }), agent }).end(body)
     }).catch((cause: unknown) => {
       if (!proxy) throw cause
-      const hint = `through the proxy ${proxy.host}; check the daemon's HTTPS_PROXY and NO_PROXY`
+      const hint = `the daemon uses the proxy ${proxy.host}; check its HTTPS_PROXY and NO_PROXY`
       throw new Error(`${messageOf(cause)} (${hint})`, { cause })
     })
   },
 
   probe: ({ address, port, host, path }) =>
-    exchange(PROBE_LIMITS, signal =>
+    exchange(PROBE_LIMITS, undefined, signal =>
       httpRequest({
         host: address,
         port,
@@ -69,23 +54,33 @@ export const internetClient: InternetClient = {
 }
 
 /** Returns the proxy that the environment selects. Errors omit its URL, which may have a password. */
-function proxyFor(url: string): URL | undefined {
-  const found = getProxyForUrl(url)
-  if (found === '') return undefined
-  // The library adds https:// to a value without a scheme, whereas curl and Docker assume http://.
-  const proxy = Object.values(process.env).includes(found) ? found : found.replace('https', 'http')
+function configuredProxy(): URL | undefined {
+  const found = process.env['https_proxy'] || process.env['HTTPS_PROXY']
+  if (!found) return undefined
+  // Like curl and Docker, assume http:// if the value has no scheme.
+  const proxy = found.includes('://') ? found : `http://${found}`
   if (/^https?:/i.test(proxy) && URL.canParse(proxy)) return new URL(proxy)
   throw new Error("the daemon's proxy is not valid; set HTTPS_PROXY to an http:// or https:// URL")
 }
 
+function agentFor(proxy: URL): Agent {
+  const direct = process.env['no_proxy'] || process.env['NO_PROXY'] || ''
+  const proxyEnv = { HTTPS_PROXY: proxy.href, NO_PROXY: direct.replaceAll(/\s+/g, ',') }
+  // A signal does not close the connection to a proxy that has not answered yet.
+  return new Agent({ proxyEnv, timeout: REQUEST_LIMITS.timeoutMs })
+}
+
 async function exchange(
   { timeoutMs, maxBytes }: typeof REQUEST_LIMITS,
-  send: (limit: AbortSignal) => ClientRequest,
+  cancelled: AbortSignal | undefined,
+  send: (signal: AbortSignal) => ClientRequest,
 ): Promise<InternetResponse> {
   const limit = AbortSignal.timeout(timeoutMs)
+  const signal = cancelled ? AbortSignal.any([limit, cancelled]) : limit
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      send(limit).on('response', resolve).on('error', reject)
+      signal.addEventListener('abort', () => reject(signal.reason))
+      send(signal).on('response', resolve).on('error', reject)
     })
     const body = await readBody(response, maxBytes, 'the response')
     const headers = Object.entries(response.headers).map(([name, value]) => [name, String(value)])

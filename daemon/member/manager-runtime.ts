@@ -384,10 +384,7 @@ async function fetchManagerFacts(
   const control = oneOff('Control', address, credentials, PEER_REQUEST_TIMEOUT_MS)
   const { facts } = await control.getManagerStatus({ all: false })
   if (facts) return facts
-  throw new StatusError(
-    'Unimplemented',
-    'the manager runs an older release that does not report its status',
-  )
+  throw new StatusError('Internal', 'the manager did not report its status')
 }
 
 async function fetchAuditEntries(

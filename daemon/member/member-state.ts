@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { aesSealer, type DataKeys, keyIdOf, pruned, rotated, type Sealer } from 'raft-ts/storage'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { unwrapKeys, wrapKeys } from '../../manager/state/wrapped-keys.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Fs } from '../../runtime/fs.ts'
@@ -202,7 +203,7 @@ interface StoredMemberState extends MemberState {
 }
 
 function parsed(bytes: Uint8Array, path: string): StoredMemberState {
-  const stored = asObject(tryParseJson(new TextDecoder().decode(bytes)))
+  const stored = asObject(tryParseJson(decodeUtf8(bytes)))
   const { raftId, lockedWith, dataKey, formerKeys = [], identityKey } = stored
   const isId = Number.isSafeInteger(raftId) && Number(raftId) > 0
   const isLock = lockedWith === undefined || typeof lockedWith === 'string'

@@ -10,7 +10,7 @@ import type { ListSavedStates } from '../../manager/api/deps.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../proto/timeouts.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
-import type { RepositoryListing } from '../../services/model/backup-lineage.ts'
+import type { RepositoryListing } from '../../services/backup/lineage.ts'
 
 /** The name of the backup file inside each restic snapshot. */
 export const STATE_FILE = 'skein.bak'

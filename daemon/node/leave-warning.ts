@@ -1,5 +1,5 @@
 import { NodeRole, Reachability, type Node } from '../../proto/index.ts'
-import { quorumOf } from '../../services/model/quorum.ts'
+import { quorumOf } from '../../services/node/quorum.ts'
 
 /**
  * Explains why a manager should not leave without --force, by describing the effect on the other
@@ -21,8 +21,7 @@ export function leaveWarning(nodeId: string, nodes: readonly Node[], oneSuffices
   const reachable = others.filter(
     ({ manager }) => manager?.reachability === Reachability.REACHABLE,
   ).length
-  const remedy =
-    'Demote this node first with: skein node demote NODE. Use `--force` to suppress this message.'
+  const remedy = `Demote this node first with: skein node demote ${nodeId}. Use \`--force\` to suppress this message.`
   if (oneSuffices) {
     return `${intro}Removing this node leaves ${reachable} reachable managers. One is enough, because the cluster state is stored in etcd. ${remedy}`
   }

@@ -10,7 +10,7 @@ import {
   type RestorableState,
   readRestorable,
   restoredState,
-} from '../../manager/data/cluster-restore/state.ts'
+} from '../../manager/cluster-backup/restore/state.ts'
 import { type BackupHeader, readBackup } from '../../proto/backup-file.ts'
 import { NodeAvailability } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -21,7 +21,7 @@ import { httpsSigners } from '../member/signers.ts'
 import { raftDir, type MemberState } from '../member/member-state.ts'
 import { drillState } from '../../manager/drill/state.ts'
 import { createRootCa } from '../../manager/nodes/ca/root.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 
 const RESTORE_ID_LENGTH = 10
 

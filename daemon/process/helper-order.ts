@@ -1,8 +1,8 @@
 // What a helper process that outlives the daemon is told, and when it exits.
 import { existsSync } from 'node:fs'
 import { sleep, systemClock as clock } from '../../runtime/clock.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { systemFs } from '../../runtime/fs.ts'
-import { isOlderDaemonLock } from '../../services/model/released-messages.ts'
 
 /** Each is the name of a helper's process, its program and its pid file. */
 export const STANDBY_NAME = 'dns-standby'
@@ -17,8 +17,6 @@ export interface HelperOrder {
   readonly stateDir: string
   /** The helper exits unless this file has its pid. Removing the package deletes the file. */
   readonly pidFile: string
-  /** The lock of the data directory, which names the most recent daemon. */
-  readonly lockFile: string
   /** Where the helper's program was installed. */
   readonly program: string
 }
@@ -28,19 +26,10 @@ export interface StandbyOrder extends HelperOrder {
   readonly proxyDir: string
 }
 
-export async function isHelperWanted({
-  pidFile,
-  lockFile,
-  stateDir,
-}: HelperOrder): Promise<boolean> {
-  const read = async (path: string): Promise<string> =>
-    new TextDecoder().decode(await systemFs.read(path))
+export async function isHelperWanted({ pidFile, stateDir }: HelperOrder): Promise<boolean> {
   try {
-    return (
-      existsSync(stateDir) &&
-      Number(await read(pidFile)) === process.pid &&
-      !isOlderDaemonLock(await read(lockFile))
-    )
+    if (!existsSync(stateDir)) return false
+    return Number(decodeUtf8(await systemFs.read(pidFile))) === process.pid
   } catch {
     // A failing disk or a lack of file descriptors is no reason to stop serving.
     return true

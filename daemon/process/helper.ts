@@ -7,7 +7,7 @@ import type { HelperOrder } from './helper-order.ts'
 import type { HostPrograms } from './host-programs.ts'
 
 export interface HelperDeps {
-  readonly config: Pick<DaemonConfig, 'runDir' | 'dataDir'>
+  readonly config: Pick<DaemonConfig, 'runDir'>
   readonly stateDir: string
   /** The directory with the bundled programs. */
   readonly programDir: string
@@ -42,12 +42,11 @@ export class HelperProgram {
   /** Only a shell runs until standard input closes, which it also does if the daemon is killed. */
   spawn(details: object = {}): ChildProcess {
     if (!this.isInstalled) throw new Error(`cannot open ${this.#program}`)
-    const { config, stateDir, hostPrograms } = this.#deps
+    const { stateDir, hostPrograms } = this.#deps
     const order: HelperOrder = {
       ...details,
       stateDir: resolve(stateDir),
       pidFile: this.pidFile,
-      lockFile: resolve(config.dataDir, 'lock'),
       program: hostPrograms?.dir ?? this.#program,
     }
     const node = hostPrograms ? 'node' : '/proc/self/fd/3'

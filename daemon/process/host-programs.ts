@@ -1,7 +1,7 @@
 // A daemon in a container runs the programs that serve traffic on the host, so that they outlive
 // the container. They are copied to the data directory with their libraries, which the host lacks.
 import { execFile } from 'node:child_process'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { existsSync, statSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
@@ -10,6 +10,7 @@ import { messageOf } from '../../runtime/errors.ts'
 import { systemKernelFiles } from '../../runtime/kernel-files.ts'
 import type { Log } from '../../runtime/log.ts'
 import { TMPFS_MAGIC } from '../../runtime/private-files.ts'
+import { replaceFile } from '../../runtime/replace-file.ts'
 import type { DaemonConfig } from '../options.ts'
 import { findBinary } from '../proxy/binary.ts'
 import { leaveCgroups } from '../watchdog/cgroup.ts'
@@ -94,7 +95,7 @@ async function copyPrograms(
     files.set(name, binary.path)
   }
   const stamps = [...files.values()].map(path => statSync(path)).map(it => [it.size, it.mtimeMs])
-  const build = `build-${createHash('sha256').update(stamps.join()).digest('hex').slice(0, 12)}`
+  const build = `build-${hash('sha256', stamps.join()).slice(0, 12)}`
   await fs.mkdir(join(dir, build), { recursive: true })
   for (const each of [dir, join(dir, build)]) await fs.chmod(each, 0o755)
   for (const [name, path] of files)
@@ -115,13 +116,10 @@ exec "$at/ld.so" --library-path "$at" --argv0 "$0" "$at/${name}" "$@"
 
 async function replace(path: string, write: (draft: string) => Promise<void>): Promise<void> {
   const draft = `${path}.new`
-  await write(draft)
-  await fs.chmod(draft, 0o755)
-  const file = await fs.open(draft)
-  try {
+  await replaceFile(path, draft, async () => {
+    await write(draft)
+    await fs.chmod(draft, 0o755)
+    await using file = await fs.open(draft)
     await file.sync()
-  } finally {
-    await file.close()
-  }
-  await fs.rename(draft, path)
+  })
 }

@@ -1,12 +1,13 @@
 // Runs the watchdog as a child process, for as long as it has an order.
 import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
 import { splitAddress } from '../../runtime/address.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Log } from '../../runtime/log.ts'
+import { replaceFileSync } from '../../runtime/replace-file.ts'
 import { leaveCgroups } from './cgroup.ts'
 import { WATCHDOG_SCRIPT } from './script.ts'
 import { onScriptEnd, startScript, type WatchdogHost } from './shell.ts'
@@ -60,8 +61,7 @@ export class ProcessWatchdog implements Watchdog {
       const stopAt = Math.round((uptimeMs + stopInMs) / 10)
       const fields = [this.#token, stopAt, ...containerIds.filter(id => CONTAINER_ID.test(id))]
       // The thread pool may be waiting for a slow disk, whereas the run directory is in memory.
-      writeFileSync(`${this.#file}.tmp`, `${fields.join(' ')}\n`, { mode: 0o600 })
-      renameSync(`${this.#file}.tmp`, this.#file)
+      replaceFileSync(this.#file, `${this.#file}.tmp`, `${fields.join(' ')}\n`, { mode: 0o600 })
       if (!this.#child) this.#spawn()
     } catch (error) {
       // The previous order would stop the containers although their lease has been renewed.

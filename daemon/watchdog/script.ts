@@ -1,6 +1,6 @@
 // The watchdog's program. It is a shell script, because a second Node.js process would use 40 MB.
-import { LEASE_FILE } from '../../agent/containers/lease-file.ts'
-import { FENCE_GRACE_MS, FENCE_RECEIPT } from '../../services/model/fencing.ts'
+import { LEASE_FILE } from '../../agent/standalone/lease-file.ts'
+import { FENCE_GRACE_MS, FENCE_RECEIPT } from '../../services/data/fencing.ts'
 import { NODE, REQUIRE_NODE } from './shell.ts'
 
 const GRACE_S = FENCE_GRACE_MS / 1_000

@@ -13,16 +13,16 @@ import type {
   WebRoute,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import type { FieldPolicy, SpecReference } from '../../services/fields/field.ts'
+import type { FieldPolicy, SpecReference } from '../../services/permissions/field.ts'
 import { isLinkRole } from '../../services/git/role.ts'
-import { PermissionSet } from '../../services/model/permissions.ts'
+import { PermissionSet } from '../../services/permissions/permissions.ts'
 import { DESCRIPTORS } from '../../services/kinds/descriptors.ts'
 import { hostVolumes, runsWithHostAccess } from '../state/host-access.ts'
 import type { ReferringWorkload } from '../state/name-binding.ts'
 import { labelledStack, type OwnedObject, ownerOf } from '../state/owner.ts'
 import { describe, nameOf } from '../state/store/kinds.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
-import { boundDirectory } from '../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../services/data/bound-volume.ts'
 import { requireMountableSecrets } from './backup-password.ts'
 import { claimedOwner, requireName } from './claim.ts'
 import { requireGrantable } from './deps.ts'
@@ -50,6 +50,7 @@ import {
 } from './joined-network.ts'
 import { requireAllowedPriority } from './priority.ts'
 import { isKeptVolume } from '../state/kept-volume-objects.ts'
+import { requireSealKept } from './seal.ts'
 
 /**
  * A write to the store. `stored` is undefined when an object is created, and `requested` is
@@ -75,6 +76,7 @@ export function admit(
   if (user) authorize(tx, user, admitted)
   const { kind, stored, requested } = admitted
   if (!requested) return undefined
+  requireSealKept(tx, kind, stored, requested)
   const isWorkload = kind === 'service' || kind === 'container'
   const checked = isWorkload
     ? admitWorkload(

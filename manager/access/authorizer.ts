@@ -4,7 +4,7 @@
 import { type ServiceName, interceptHandlers } from '../../proto/handlers.ts'
 import type { HandlersOf } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import type { Permission } from '../../services/model/permissions.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
 import type { OwnedObject } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { type Principal, principalOf } from './principal.ts'

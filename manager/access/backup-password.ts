@@ -4,13 +4,12 @@ import type { Cluster, Secret, TaskSpec } from '../../proto/index.ts'
 import { memoized } from '../../runtime/collections.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { backupsOf } from '../../services/model/backup-destinations.ts'
-import { environmentOf } from '../../services/model/backup-repository.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { ALL_STACKS } from '../../services/model/permissions.ts'
+import { backupsOf } from '../../services/backup/destinations.ts'
+import { environmentOf } from '../../services/backup/repository.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { ALL_STACKS } from '../../services/permissions/permissions.ts'
 import { trusts } from '../state/name-binding.ts'
 import { storedOwner } from '../state/owner.ts'
-import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 
@@ -84,11 +83,10 @@ export function reserveClusterSecret(tx: ReadTx, name: string): readonly string[
     reject(`belongs to stack ${owner}, which a limited role can deploy`)
   const users = hasSamePassword(secret, current) ? '' : passwordUsers(tx, secret)
   if (users !== '') reject(`contains a password that is used by ${users}`)
-  if (!mayWrite(tx, 'backupSecrets')) return []
   return [...new Set([...clusterSecrets(tx, cluster), secret].map(({ id }) => id))]
 }
 
-/** Warns if the password is shared, which earlier releases allowed. */
+/** Warns if the password is already shared. Only new uses are rejected. */
 export function sharedPasswordWarnings(tx: ReadTx): readonly string[] {
   const users = passwordUsers(tx, currentSecret(tx))
   if (users === '') return []

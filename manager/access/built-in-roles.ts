@@ -7,9 +7,9 @@ import {
   ALL_STACKS,
   type Permission,
   PERMISSIONS,
-} from '../../services/model/permissions.ts'
+} from '../../services/permissions/permissions.ts'
 import { hostNameProblem } from '../../services/routes/hosts.ts'
-import { PRIORITY_MAX } from '../../services/model/priority.ts'
+import { PRIORITY_MAX } from '../../services/service/priority.ts'
 
 /** Cluster-wide permissions. Only a role that covers all stacks can have them. */
 const CLUSTER_WIDE: ReadonlySet<string> = new Set(['images', 'nodes', 'join', 'cluster', 'people'])

@@ -1,7 +1,7 @@
 // Determines the owner of an object that a request writes to the store. The object's labels and
 // name suggest an owner but are not authoritative.
-import type { SpecReference } from '../../services/fields/field.ts'
-import { specName } from '../../services/model/object-names.ts'
+import type { SpecReference } from '../../services/permissions/field.ts'
+import { specName } from '../../services/kinds/object-names.ts'
 import { hasPrefix, labelledStack, type OwnedObject } from '../state/owner.ts'
 import type { Kind } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'

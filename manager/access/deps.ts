@@ -5,7 +5,7 @@ import {
   ALL_STACKS,
   type Permission,
   type PermissionSet,
-} from '../../services/model/permissions.ts'
+} from '../../services/permissions/permissions.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
 import { type Principal, permissionsOf } from './principal.ts'
 import { permissionDenied } from './require.ts'

@@ -1,6 +1,6 @@
 import type { Service } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { dnsHookRunName } from '../../services/routes/dns-hook.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'

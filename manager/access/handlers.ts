@@ -1,6 +1,6 @@
 import type { Caller, HandlersOf } from '../../proto/service.ts'
 import { RateLimit } from '../../runtime/rate-limit.ts'
-import { ALL_PERMISSIONS, ALL_STACKS } from '../../services/model/permissions.ts'
+import { ALL_PERMISSIONS, ALL_STACKS } from '../../services/permissions/permissions.ts'
 import { authoredBy } from './caller-store.ts'
 import type { AccessDeps } from './deps.ts'
 import { createCredential, listCredentials, noteUse, removeCredential } from './credentials.ts'

@@ -1,6 +1,6 @@
 // A certificate has no owner. Its permissions are those of the stacks that route its host name.
-import type { Permission } from '../../services/model/permissions.ts'
-import { routedWorkloads } from '../nodes/routed-workloads.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
+import { routedWorkloads } from '../routes/routed-workloads.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 
@@ -23,8 +23,7 @@ function ownersByHost(tx: ReadTx): ReadonlyMap<string, ReadonlySet<string>> {
   if (cached?.version === tx.version) return cached.byHost
   const byHost = new Map<string, Set<string>>()
   for (const { owner, routes } of routedWorkloads(tx))
-    for (const { host } of routes)
-      byHost.set(host, (byHost.get(host) ?? new Set<string>()).add(owner))
+    for (const { host } of routes) byHost.getOrInsertComputed(host, () => new Set()).add(owner)
   OWNERS.set(tx, { version: tx.version, byHost })
   return byHost
 }

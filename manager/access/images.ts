@@ -2,12 +2,16 @@
 // remove.
 // @see docs/operations/access.md#build-images
 import { make } from '../../proto/codec.ts'
-import { type ImageVersion, type Task, v1 } from '../../proto/index.ts'
+import { type ContainerSpec, type ImageVersion, type Task, v1 } from '../../proto/index.ts'
 import type { StatusError } from '../../runtime/errors.ts'
 import { stackImageName, stacksOfImage } from '../../services/docker/images/stack-names.ts'
-import { isSameVersion, versionOf } from '../../services/docker/images/version.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { matches } from '../../services/model/permissions.ts'
+import {
+  isSameVersion,
+  mountedImageSpecs,
+  versionOf,
+} from '../../services/docker/images/version.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { matches } from '../../services/permissions/permissions.ts'
 import { repositoryOf, shortName } from '../../services/spec/image.ts'
 import { ownerOf, storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
@@ -15,7 +19,7 @@ import { imageNamesOf } from './link-images.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied } from './require.ts'
 import { type ContainerAccess, containerAccessOf } from './container-access.ts'
-import { retainedSpecs } from '../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../services/release/working-revision.ts'
 
 const STACK_KINDS = ['service', 'container', 'network', 'volume', 'secret', 'config'] as const
 
@@ -77,7 +81,7 @@ export function requireUnusedByOthers(
 ): void {
   const isForeign = [...tx.list('service'), ...tx.list('revision')].some(
     object =>
-      isSameVersion(version, versionOf(object.spec?.task?.container)) &&
+      usesVersion(object.spec?.task?.container, version) &&
       !user.rights.allows(
         'deploy',
         ownerOf(tx, 'serviceId' in object ? 'revision' : 'service', object),
@@ -85,6 +89,12 @@ export function requireUnusedByOthers(
   )
   if (isForeign)
     throw deniedImage(user, image, 'it is the last tag of an image that another stack uses')
+}
+
+function usesVersion(container: ContainerSpec | null | undefined, version: ImageVersion): boolean {
+  return [container, ...mountedImageSpecs(container)].some(each =>
+    isSameVersion(version, versionOf(each)),
+  )
 }
 
 function isStack(tx: ReadTx, name: string): boolean {

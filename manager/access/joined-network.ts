@@ -4,18 +4,17 @@
 import type { Service, StandaloneContainer, TaskSpec } from '../../proto/index.ts'
 import { objectError } from '../../runtime/errors.ts'
 import { fromBody, objectOf, textOf } from '../../services/docker/containers/run-body.ts'
-import { JOINED_CONTAINER } from '../../services/fields/docker-container.ts'
-import { STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
-import { serviceOfMode } from '../../services/model/joined.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
+import { JOINED_CONTAINER } from '../../services/permissions/docker-container.ts'
+import { STANDALONE_CONTAINER_SPEC } from '../../services/permissions/specs.ts'
+import { serviceOfMode } from '../../services/service/joined.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
 import { hasPrefix, storedOwner } from '../state/owner.ts'
 import { foldName } from '../state/store/kinds.ts'
-import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { hasHostAccess, hostVolumes } from '../state/host-access.ts'
-import { retainedSpecs } from '../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../services/release/working-revision.ts'
 
 type OptionalTaskSpec = TaskSpec | null | undefined
 
@@ -81,7 +80,6 @@ export function admitJoin(
   const [task, stack] = [requested.spec?.task, storedOwner(requested)]
   if (user && !user.rights.allows('host', stack)) {
     if (joinedNames(tx, [task]).size === 0 || !isChanged()) return requested
-    requireFeature(tx, 'confinedJoins')
     return { ...requested, confinedJoin: true }
   }
   if (!exposesHost(tx, task) && joinedServiceAccess(tx, task, stack).length === 0) return requested

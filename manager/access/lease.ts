@@ -4,7 +4,7 @@
 import type { Caller } from '../../proto/service.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../runtime/errors.ts'
-import { type Permission, PermissionSet } from '../../services/model/permissions.ts'
+import { type Permission, PermissionSet } from '../../services/permissions/permissions.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { Kind, Store } from '../state/store/types.ts'
 import { type Principal, principalOf } from './principal.ts'

@@ -2,8 +2,8 @@
 // earlier use from its new users. Nothing happens at a removal, so no node can miss one.
 // @see docs/design/logs.md#authorization
 import type { LogCutoff } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { ALL_STACKS, matches } from '../../services/model/permissions.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { ALL_STACKS, matches } from '../../services/permissions/permissions.ts'
 import { storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'

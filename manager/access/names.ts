@@ -1,9 +1,9 @@
 // Admission of the names that are resolved later, when another stack may have taken them. These
 // checks apply to administrators too, who cannot see from a name who controls the object.
 import { objectError } from '../../runtime/errors.ts'
-import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/fields/specs.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { matches } from '../../services/model/permissions.ts'
+import { SERVICE_SPEC, STANDALONE_CONTAINER_SPEC } from '../../services/permissions/specs.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { matches } from '../../services/permissions/permissions.ts'
 import { shadowedBy, USER_NAMED_KINDS } from '../state/generated-names.ts'
 import {
   boundOwners,
@@ -14,11 +14,10 @@ import {
 } from '../state/name-binding.ts'
 import { hasPrefix, type OwnedObject, ownerOf, storedOwner } from '../state/owner.ts'
 import { describe, foldName } from '../state/store/kinds.ts'
-import { mayWrite, requireFeature } from '../state/store/log-format.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import { permissionDenied, requireEverywhere } from './require.ts'
-import { retainedSpecs } from '../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../services/release/working-revision.ts'
 
 /**
  * Checks the names that an authorized write takes or refers to, and returns the object to store.
@@ -72,11 +71,7 @@ function withBoundNames(
     const isForeignName = user?.rights.allows('view', name) === false
     if (service) owners.set(name, storedOwner(service))
     else if (isSibling || isForeignName) owners.set(name, stack)
-    // Without a recorded owner, such a reference would reach whoever takes the name next.
-    if (isForeignName && !hasPrefix(name, owners.get(name) ?? stack))
-      requireFeature(tx, 'boundNames', `references to ${name}, which has no stack prefix,`)
   }
-  if (!mayWrite(tx, 'boundNames')) return after
   const referenceOwners = boundOwners(tx, { ...after, referenceOwners: Object.fromEntries(owners) })
   return { ...after, referenceOwners }
 }

@@ -6,8 +6,8 @@ import {
   type StandaloneContainer,
 } from '../../proto/index.ts'
 import { objectError } from '../../runtime/errors.ts'
-import { ALL_STACKS } from '../../services/model/permissions.ts'
-import { bindsAllAddresses, portKey, PortSet } from '../../services/model/port.ts'
+import { ALL_STACKS } from '../../services/permissions/permissions.ts'
+import { bindsAllAddresses, portKey, PortSet } from '../../services/net/port.ts'
 import { DNS_PORT, reservedPortProblem } from '../../services/net/reserved-ports.ts'
 import { skeinPorts, sshPorts } from '../allocator/node-ports.ts'
 import { portsOfWorkingTask } from '../allocator/working-ports.ts'

@@ -1,7 +1,7 @@
 import { CredentialKind, type Credential, type Grant } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { displayName, specName } from '../../services/model/object-names.ts'
-import { PermissionSet } from '../../services/model/permissions.ts'
+import { displayName, specName } from '../../services/kinds/object-names.ts'
+import { PermissionSet } from '../../services/permissions/permissions.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { BUILT_IN_ROLES } from './built-in-roles.ts'
 

@@ -1,8 +1,8 @@
 // Limits the priorities that a role can use, because a higher priority evicts other stacks' tasks.
 import type { Grant, Service } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { priorityLimitOf } from '../../services/model/permissions.ts'
-import { priorityOf } from '../../services/model/priority.ts'
+import { priorityLimitOf } from '../../services/permissions/permissions.ts'
+import { priorityOf } from '../../services/service/priority.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { Principal } from './principal.ts'
 

@@ -1,6 +1,6 @@
 // Checks that the caller may use the objects that a spec refers to. The references have already
 // been resolved, so the check sees exactly what will be stored.
-import type { SpecReference } from '../../services/fields/field.ts'
+import type { SpecReference } from '../../services/permissions/field.ts'
 import { type VolumeReference, volumesNamed } from '../state/host-access.ts'
 import { ownerOf, ownerOfMounted } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'

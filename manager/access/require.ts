@@ -1,7 +1,7 @@
 // Permission checks. Each error message includes the missing permission and the object.
 import { StatusError } from '../../runtime/errors.ts'
 import { namesText } from '../../services/format/counted.ts'
-import type { Permission } from '../../services/model/permissions.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
 import type { Principal } from './principal.ts'
 
 /** Maximum number of reasons listed in one error message. */

@@ -8,11 +8,11 @@ import {
   type VolumeUsers,
   type WatchMessage,
 } from '../../proto/index.ts'
-import { hidden } from '../../services/fields/field.ts'
-import { EVENT } from '../../services/fields/rollout.ts'
+import { hidden } from '../../services/permissions/field.ts'
+import { EVENT } from '../../services/permissions/rollout.ts'
 import { DESCRIPTORS, KINDS } from '../../services/kinds/descriptors.ts'
 import { hide, redact } from '../../services/kinds/redact.ts'
-import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
+import { ALL_PERMISSIONS } from '../../services/permissions/permissions.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 import { allowsHostName } from './host-names.ts'
@@ -31,13 +31,13 @@ const DESCRIPTIONS: Readonly<Record<string, Visible>> = {
 }
 
 /**
- * Each event records the owner of its object, because the event may outlive the object. Events from
- * earlier releases have no owner.
+ * Each event records the owner of its object, because the event may outlive the object. An event
+ * without an owner is visible if its object is.
  */
 export function mayViewEvent(tx: ReadTx, user: Principal, event: Event): boolean {
-  const { owner, kind, objectId, serviceId } = event
+  const { owner, kind, objectId } = event
   if (owner !== '') return user.rights.allows('view', owner)
-  return mayViewId(tx, user, serviceId === '' ? (kind as Kind) : 'service', serviceId || objectId)
+  return mayViewId(tx, user, kind as Kind, objectId)
 }
 
 function mayViewId(tx: ReadTx, user: Principal, kind: Kind, id: string): boolean {

@@ -4,15 +4,14 @@ import type { Caller } from '../../proto/service.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import { isLinkRole } from '../../services/git/role.ts'
-import { checkObjectName } from '../../services/model/names.ts'
-import { nameOf, specName } from '../../services/model/object-names.ts'
-import { PermissionSet } from '../../services/model/permissions.ts'
+import { checkObjectName } from '../../services/kinds/names.ts'
+import { nameOf, specName } from '../../services/kinds/object-names.ts'
+import { PermissionSet } from '../../services/permissions/permissions.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { type AccessDeps, requireGrantable } from './deps.ts'
 import { grantOf, userOf } from './principal.ts'
 import { checkGrant, BUILT_IN_ROLES } from './built-in-roles.ts'
 import { normalizeHost } from '../../services/routes/address.ts'
-import { requireFeature } from '../state/store/log-format.ts'
 
 const isBuiltIn = (name: string): boolean =>
   BUILT_IN_ROLES.some(({ spec }) => spec?.annotations?.name === name.toLowerCase())
@@ -37,7 +36,6 @@ export async function createRole(
   const id = newId(random)
   await store.update(tx => {
     requireGrantable(userOf(tx, caller, clock.now()), new PermissionSet([spec]), `role ${name}`)
-    if (spec.maxPriority !== undefined) requireFeature(tx, 'priorities')
     tx.create('role', make(v1.Role, { id, spec }))
   })
   return { role: store.view(tx => tx.get('role', id)) ?? make(v1.Role, { id, spec }) }
@@ -61,7 +59,6 @@ export async function updateRole(
     const { annotations = null } = before.spec ?? {}
     const spec = { ...given, annotations, domains: given.domains.map(normalizeHost) }
     checkGrant(name, spec)
-    if (spec.maxPriority !== undefined) requireFeature(tx, 'priorities')
     const affected = new PermissionSet([before.spec ?? spec, spec])
     requireGrantable(userOf(tx, caller, clock.now()), affected, `role ${name}`)
     if (request.specVersion !== 0 && request.specVersion !== before.meta?.specVersion)

@@ -15,7 +15,7 @@ import {
 import { StatusError } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
 import { redact } from '../../services/kinds/redact.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import type { Tx } from '../state/store/types.ts'
 import { newSecret, removeExpired } from './credentials.ts'
 import type { AccessDeps } from './deps.ts'

@@ -6,11 +6,9 @@ import { objectError } from '../../runtime/errors.ts'
 import { overlaps, parseCidr } from '../../services/net/ip.ts'
 import { isIpv6Text, parseIpv6Cidr } from '../../services/net/ipv6.ts'
 import { canonicalCidr, isSubnetOf } from '../../services/net/ranges.ts'
-import { DEFAULT_SUBNET_SIZE } from '../../services/net/subnets.ts'
+import { addressPoolsOf, DEFAULT_SUBNET_SIZE } from '../../services/net/subnets.ts'
 import { isOverlay } from '../allocator/allocated.ts'
-import { DEFAULT_POOLS } from '../allocator/subnet.ts'
 import { storedOwner } from '../state/owner.ts'
-import { requireFeature } from '../state/store/log-format.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { Principal } from './principal.ts'
 import type { Referrer } from './references.ts'
@@ -24,13 +22,12 @@ const DEFAULT_QUOTA_MAX = 256
 const IPV6_PREFIX_MIN = 64
 
 /**
- * Returns the policy to store. Clients of earlier releases omit the policy, which keeps it.
- * @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade
+ * Returns the policy to store. A request that omits the policy keeps it.
+ * @throws StatusError InvalidArgument
  */
 export function admitSubnetPolicy(tx: ReadTx, requested: SubnetPolicy | null): SubnetPolicy | null {
   const before = tx.cluster().spec?.subnetPolicy ?? null
   if (!requested || equal(requested, before)) return before
-  requireFeature(tx, 'subnetPolicy')
   if (requested.allowed.length > RANGES_MAX)
     throw objectError(
       'InvalidArgument',
@@ -73,9 +70,7 @@ export function requireAllowedSubnets(
 /** Counts the networks of all of the user's stacks, because a pattern allows any number of stacks. */
 function requireQuota(tx: ReadTx, user: Principal, requested: Network, what: string): void {
   const { spec } = tx.cluster()
-  const pools = (spec?.defaultAddressPools.length ? spec.defaultAddressPools : DEFAULT_POOLS).map(
-    parseCidr,
-  )
+  const pools = addressPoolsOf(spec).map(parseCidr)
   const prefix = spec?.defaultSubnetSize || DEFAULT_SUBNET_SIZE
   // Even the smallest subnet makes a default-sized part of a pool unavailable.
   const partsIn = (subnet: string): number => {

@@ -2,9 +2,9 @@
 // reads or requests from nodes; writes are checked by admission.ts. daemon/api/rpc/rules.ts assigns
 // a target to each method.
 import type * as P from '../../proto/index.ts'
-import type { Permission } from '../../services/model/permissions.ts'
-import { withoutSetId } from '../../services/model/seed.ts'
-import { createdAtMs } from '../../services/model/task.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
+import { withoutSetId } from '../../services/project/seed.ts'
+import { createdAtMs } from '../../services/task/task.ts'
 import { cutoffMs } from '../../services/logs/cutoffs.ts'
 import { splitTargets, wantsHistory } from '../nodes/logbroker/named-targets.ts'
 import {

@@ -5,11 +5,11 @@ import { sanitizeLine, shellQuote } from '../../runtime/text.ts'
 import { clusterProblem } from '../../services/status/leader.ts'
 import { rolledBackText } from '../../services/status/updates.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { revisionId } from '../workloads/revisions/history.ts'
+import { revisionId } from '../revisions/history.ts'
 import { AFFECTED_MAX, itemOf } from './conditions.ts'
-import { revisionsOf } from '../workloads/revisions/stacks.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 import { withUndo } from '../../services/status/checkpoints.ts'
-import { revisionUndoCommand, serviceUndoCommand } from '../workloads/checkpoints/advice.ts'
+import { revisionUndoCommand, serviceUndoCommand } from '../data/checkpoints/advice.ts'
 
 export interface CompletedChange {
   readonly version: number
@@ -137,6 +137,7 @@ export function changesAfter(
       .map(({ meta }) => meta?.specVersion),
   )
   const changes = events.flatMap((event): CompletedChange | [] => {
+    if (event.ofCopy) return []
     const ofStack = ends.get(event.owner) ?? []
     if (Math.max(event.version, ofStack.at(-1)?.version ?? 0) <= afterVersion) return []
     const written = specVersionOf(tx, events, event)

@@ -8,7 +8,7 @@ import {
   type Problem,
   type RouteStatus,
 } from '../../proto/index.ts'
-import { isAgentUp } from '../../services/model/node.ts'
+import { isAgentUp } from '../../services/node/node.ts'
 import { sharedCause } from '../../services/status/causes.ts'
 import type { ProblemCode } from '../../services/status/problem.ts'
 import { NOT_RUNNING } from '../../services/status/causes.ts'

@@ -2,9 +2,9 @@
 import type { AlertChannel, AlertMessage } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { newId } from '../../runtime/random.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
-import { type LeaderOperation, OperationRunner } from '../loops/operations.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { ObjectController, type ObjectOperation } from '../controller/controller.ts'
+import type { LeaderLoop, LoopDeps } from '../controller/loop.ts'
 import type { Tx } from '../state/store/types.ts'
 import { DeliveryPauses } from './pauses.ts'
 import { afterRefusal } from './queue.ts'
@@ -16,16 +16,15 @@ const ERROR_CHARACTERS_MAX = 500
 type Attempt = { readonly isDelivered: true } | { readonly failure: unknown }
 
 export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
-  const { store, clock, random, log } = deps
+  const { clock, random, log } = deps
   const pauses = new DeliveryPauses(clock)
 
-  const operationOf = (channel: AlertChannel, message: AlertMessage): LeaderOperation<Attempt> => {
+  const operationOf = (channel: AlertChannel, message: AlertMessage): ObjectOperation<Attempt> => {
     const { id, meta, spec } = channel
     const specVersion = meta?.specVersion ?? 0
     const isHeartbeat = spec?.type === 'heartbeat'
     return {
       key: `${id}/${specVersion}/${isHeartbeat ? '' : message.id}`,
-      subject: { kind: 'channel', id },
       async run({ signal }) {
         // A leader that has lost its quorum must not tell a monitor that all is well.
         if (isHeartbeat) await deps.confirmLeadership?.()
@@ -34,9 +33,10 @@ export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
           pauses.succeeded(channel, isHeartbeat ? HEARTBEAT_MS : 0)
           return { isDelivered: true }
         } catch (failure) {
+          if (signal.aborted) return { failure }
           const failures = pauses.failed(channel, failure)
           const fields = { channel: nameOf(channel), error: messageOf(failure) }
-          if (failures === 1 && !signal.aborted) log.warn('failed to deliver an alert', fields)
+          if (failures === 1) log.warn('failed to deliver an alert', fields)
           return { failure }
         }
       },
@@ -46,27 +46,21 @@ export function alertDelivery(deps: LoopDeps & SendDeps): LeaderLoop {
     }
   }
 
-  return new OperationRunner<Attempt>(deps, {
+  return new ObjectController(deps, {
     name: 'alert-delivery',
-    notice: ({ kind }) => kind === 'channel',
-    stopped: () => pauses.retain([]),
-    async plan() {
-      const channels = store.view(tx => tx.list('channel'))
-      pauses.retain(channels)
-      const operations: LeaderOperation<Attempt>[] = []
-      let dueMs = Infinity
-      for (const channel of channels) {
-        const message =
-          channel.spec?.type === 'heartbeat'
-            ? { id: newId(random), timeMs: clock.now(), items: [], dropped: 0 }
-            : channel.queue[0]
-        if (!message) continue
-        const waitMs = pauses.remainingMs(channel)
-        if (waitMs > 0) dueMs = Math.min(dueMs, clock.now() + waitMs)
-        else operations.push(operationOf(channel, message))
-      }
-      return { operations, dueMs }
+    kind: 'channel',
+    decide(_, channel, nowMs) {
+      const message =
+        channel.spec?.type === 'heartbeat'
+          ? { id: newId(random), timeMs: nowMs, items: [], dropped: 0 }
+          : channel.queue[0]
+      if (!message) return {}
+      const waitMs = pauses.remainingMs(channel)
+      return waitMs > 0
+        ? { dueMs: nowMs + waitMs }
+        : { operations: [operationOf(channel, message)] }
     },
+    forget: id => pauses.forget(id),
   })
 }
 

@@ -1,9 +1,9 @@
 // The leader's loop that evaluates the problems and queues messages for the channels.
 import type { AlertChannel, Problem, RouteStatus } from '../../proto/index.ts'
 import { newId } from '../../runtime/random.ts'
-import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
-import { Reconciler } from '../loops/reconciler.ts'
-import type { LoopWriter } from '../loops/writer.ts'
+import type { LeaderLoop, LoopDeps } from '../controller/loop.ts'
+import { Reconciler } from '../controller/reconciler.ts'
+import type { LoopWriter } from '../controller/writer.ts'
 import type { ReadTx, StoreChange } from '../state/store/types.ts'
 import { changesAfter } from './changes.ts'
 import { type Condition, conditionsOf, isUnknown, withCauses } from './conditions.ts'

@@ -11,7 +11,7 @@ import {
 import { abortAfter } from '../../runtime/deadline.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../runtime/loop.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { clusterProblem, writeFinding } from '../../services/status/leader.ts'
 import type { ManagerGroupMember } from '../state/group.ts'
 import { conditionsOf } from './conditions.ts'

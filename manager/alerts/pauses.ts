@@ -10,6 +10,7 @@ interface Receiver {
 }
 
 interface Pause {
+  readonly specVersion: number | undefined
   /** Monotonic. */
   readonly untilMs: number
   readonly failures: number
@@ -23,30 +24,33 @@ export class DeliveryPauses {
     this.#clock = clock
   }
 
-  /** Discards the pauses of all other receivers, and of earlier specs. */
-  retain(receivers: readonly Receiver[]): void {
-    const keys = new Set(receivers.map(keyOf))
-    for (const key of this.#pauses.keys()) if (!keys.has(key)) this.#pauses.delete(key)
+  forget(id: string): void {
+    this.#pauses.delete(id)
   }
 
   remainingMs(receiver: Receiver): number {
-    const untilMs = this.#pauses.get(keyOf(receiver))?.untilMs ?? 0
+    const untilMs = this.#pauseOf(receiver)?.untilMs ?? 0
     return Math.max(0, Math.ceil(untilMs - this.#clock.monotonic()))
   }
 
   succeeded(receiver: Receiver, pauseMs = 0): void {
-    this.#pauses.set(keyOf(receiver), { untilMs: this.#clock.monotonic() + pauseMs, failures: 0 })
+    this.#pause(receiver, pauseMs, 0)
   }
 
   /** Returns the number of consecutive failures, including this one. */
   failed(receiver: Receiver, error: unknown): number {
-    const earlier = this.#pauses.get(keyOf(receiver))?.failures ?? 0
-    const untilMs = this.#clock.monotonic() + retryDelayMs(error, earlier)
-    this.#pauses.set(keyOf(receiver), { untilMs, failures: earlier + 1 })
+    const earlier = this.#pauseOf(receiver)?.failures ?? 0
+    this.#pause(receiver, retryDelayMs(error, earlier), earlier + 1)
     return earlier + 1
   }
-}
 
-function keyOf({ id, meta }: Receiver): string {
-  return `${id}/${meta?.specVersion ?? 0}`
+  #pause({ id, meta }: Receiver, pauseMs: number, failures: number): void {
+    const untilMs = this.#clock.monotonic() + pauseMs
+    this.#pauses.set(id, { specVersion: meta?.specVersion, untilMs, failures })
+  }
+
+  #pauseOf({ id, meta }: Receiver): Pause | undefined {
+    const pause = this.#pauses.get(id)
+    return pause?.specVersion === meta?.specVersion ? pause : undefined
+  }
 }

@@ -1,7 +1,7 @@
 // A channel's bounded queue of undelivered messages.
 import type { AlertChannel, AlertItem, AlertMessage } from '../../proto/index.ts'
 import { pluralize } from '../../services/format/counted.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 
 export const MESSAGES_MAX = 50
 const CHARACTERS_MAX = 200_000

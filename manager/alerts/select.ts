@@ -1,6 +1,6 @@
 // Decides which conditions a channel receives, and in which form.
 import type { AlertChannelSpec, AlertItem, AlertSilence } from '../../proto/index.ts'
-import { matches } from '../../services/model/permissions.ts'
+import { matches } from '../../services/permissions/permissions.ts'
 import { ADVISORIES, type Condition, isCritical, withAffected } from './conditions.ts'
 
 /** These block changes to every stack, so every channel and every user learns of them. */

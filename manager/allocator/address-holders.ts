@@ -17,8 +17,9 @@ export class AddressHolders {
   add({ id, networks }: Pick<Task, 'id' | 'networks'>): void {
     for (const { networkId, address } of networks) {
       const known = this.of(networkId, address)
-      const holders = this.#byNetwork.get(networkId) ?? new Map<string, string | string[]>()
-      this.#byNetwork.set(networkId, holders.set(address, known.length === 0 ? id : [...known, id]))
+      this.#byNetwork
+        .getOrInsertComputed(networkId, () => new Map())
+        .set(address, known.length === 0 ? id : [...known, id])
     }
   }
 

@@ -35,8 +35,7 @@ export abstract class AddressLedger<N extends number | bigint> {
    */
   hold(address: string, holder: AddressHolder): void {
     const number = this.#toNumber(address)
-    const holders = this.held.get(number) ?? new Map<string, AddressHolder>()
-    this.held.set(number, holders.set(holder.id, holder))
+    this.held.getOrInsertComputed(number, () => new Map()).set(holder.id, holder)
   }
 
   /** Reserves a static address requested by a spec, so that it is not allocated dynamically. */

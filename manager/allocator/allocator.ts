@@ -1,11 +1,11 @@
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isDesired, observedState } from '../../services/model/task.ts'
+import { isDesired, observedState } from '../../services/task/task.ts'
 import { newId } from '../../runtime/random.ts'
-import type { LoopDeps, LeaderLoop } from '../loops/loop.ts'
-import type { LoopWriter, WriteWork } from '../loops/writer.ts'
+import type { LoopDeps, LeaderLoop } from '../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../controller/writer.ts'
 import { incrementCounter } from '../metrics/instruments.ts'
-import { Reconciler } from '../loops/reconciler.ts'
-import type { WriteSubject } from '../loops/rejection.ts'
+import { Reconciler } from '../controller/reconciler.ts'
+import type { WriteSubject } from '../controller/rejection.ts'
 import type { StoreChange } from '../state/store/types.ts'
 import type { Addresses } from './addresses.ts'
 import { allocateService, blockForTasks, servicesToAllocate } from './endpoints.ts'
@@ -65,8 +65,6 @@ export class Allocator {
     if (change.kind === 'node' && !change.after) this.#gateways.requestScan()
     if (change.kind === 'service')
       this.#identities.noticeService((change.after ?? change.before)?.id ?? '', change.after)
-    if (change.kind === 'cluster' && change.before?.logFormat !== change.after?.logFormat)
-      this.#identities.noticeLogFormat()
     if (change.kind === 'network' || change.kind === 'service' || change.kind === 'cluster')
       return true
     if (change.kind === 'container')

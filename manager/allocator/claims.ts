@@ -2,7 +2,7 @@
 // @see docs/design/network.md#declared-addresses
 import type { IpamConfig, Network, Service } from '../../proto/index.ts'
 import { memoized } from '../../runtime/collections.ts'
-import { maxReplicas } from '../../services/model/service.ts'
+import { maxReplicas } from '../../services/service/service.ts'
 import { isIpv6Text, numberToIpv6, tryIpv6ToNumber } from '../../services/net/ipv6.ts'
 import { subnetAt, subnetsOf } from '../../services/net/subnets.ts'
 import { storedOwner } from '../state/owner.ts'

@@ -8,7 +8,7 @@ import {
   type StandaloneContainerSpec,
 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { PortSet } from '../../services/model/port.ts'
+import { PortSet } from '../../services/net/port.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import {
   DYNAMIC_PORT_MAX,

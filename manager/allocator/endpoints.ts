@@ -6,7 +6,7 @@ import {
   type VirtualIp,
 } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { effectiveService } from '../../services/model/rollout.ts'
+import { effectiveService } from '../../services/release/rollout.ts'
 import { prefixFor } from '../../services/net/subnets.ts'
 import { equal } from '../../runtime/equal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
@@ -15,7 +15,7 @@ import { isAllocated, isOverlay } from './allocated.ts'
 import { checkUnallocated, isDynamic, unavailablePorts, resolvePorts } from './ports.ts'
 import { formerNetworks } from './replaced-networks.ts'
 import { trafficSpec } from '../../services/routes/working.ts'
-import { outgoingSpec } from '../../services/model/working-revision.ts'
+import { outgoingSpec } from '../../services/release/working-revision.ts'
 import { workingPortsOf } from './working-ports.ts'
 
 /**

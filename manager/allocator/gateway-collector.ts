@@ -1,6 +1,6 @@
 import { addTo } from '../../runtime/collections.ts'
-import type { LoopDeps } from '../loops/loop.ts'
-import type { LoopWriter } from '../loops/writer.ts'
+import type { LoopDeps } from '../controller/loop.ts'
+import type { LoopWriter } from '../controller/writer.ts'
 import type { Addresses } from './addresses.ts'
 import { GATEWAY_IDLE_MS, idleGateways, releaseGateways } from './gateways.ts'
 
@@ -51,8 +51,7 @@ export class GatewayCollector {
         for (const { nodeId, address } of idleGateways(tx, network)) {
           const key = `${network.id}/${address}`
           seen.add(key)
-          const sinceMs = this.#idle.get(key) ?? nowMs
-          this.#idle.set(key, sinceMs)
+          const sinceMs = this.#idle.getOrInsert(key, nowMs)
           if (nowMs - sinceMs < GATEWAY_IDLE_MS && tx.get('node', nodeId)) continue
           addTo(due, network.id, address)
         }

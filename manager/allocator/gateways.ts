@@ -1,5 +1,5 @@
 import type { Network, NetworkAttachment, NodeGateway } from '../../proto/index.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
 import { areNeighbours } from '../../services/net/subnets.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './address-reservation.ts'

@@ -7,22 +7,23 @@ import type {
   Task,
   VirtualIp,
 } from '../../proto/index.ts'
-import { memberAddresses } from '../../services/model/identity.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { maxReplicas } from '../../services/model/service.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { memberAddresses } from '../../services/task/identity.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../services/service/service.ts'
+import { isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import { addressFor, hasStaticAddresses } from '../../services/template/expand.ts'
 import type { AddressHolder } from './address-ledger.ts'
 
 /**
- * Returns the address owner record for a task. Tasks of the same slot or the same standalone
- * container form a group that may share addresses. Any other task is in a group of its own.
+ * Returns the address owner record for a task. Tasks of the same slot, or of a standalone
+ * container and its replacements, form a group that may share addresses. Any other task is in a
+ * group of its own.
  */
 export function holderOf(task: Task): AddressHolder {
   const group =
     task.serviceId !== ''
       ? `${task.serviceId}/${task.slot || task.nodeId || task.id}`
-      : task.containerWorkloadId || task.id
+      : task.addressGroup || task.containerWorkloadId || task.id
   return { id: task.id, group, name: `task ${taskName(task)}` }
 }
 
@@ -91,6 +92,7 @@ export function holdsSameAddresses(before: Task, after: Task): boolean {
     before.networks === after.networks &&
     before.nodeId === after.nodeId &&
     before.slot === after.slot &&
+    before.addressGroup === after.addressGroup &&
     before.serviceName === after.serviceName &&
     holdsAddresses(before) === holdsAddresses(after)
   )

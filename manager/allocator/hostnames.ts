@@ -1,20 +1,19 @@
 // Chooses the host name of a slot with data.
 // @see docs/design/groups.md#identity
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { make } from '../../proto/codec.ts'
 import { type Service, type SlotHostname, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { hasDefaultHostname, mountsData, shortContainerId } from '../../services/model/identity.ts'
-import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
-import { runsEarlierRelease } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isGlobal, isJob, maxReplicas } from '../../services/model/service.ts'
+import { hasDefaultHostname, mountsData, shortContainerId } from '../../services/task/identity.ts'
+import { keptVolumesOf } from '../../services/data/kept-volumes.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isGlobal, isJob, maxReplicas } from '../../services/service/service.ts'
 import {
   byAge,
   isDesired,
   isSameSlot,
   isTerminal,
   observedState,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { KEPT_SLOTS_MAX } from '../state/kept-volumes.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
@@ -30,7 +29,7 @@ export function withHostname(tx: ReadTx, service: Service, task: Task): Task {
     task.slot === 0
       ? tx.tasksOnNode(task.nodeId).filter(({ serviceId }) => serviceId === service.id)
       : tx.tasksOfSlot(service.id, task.slot)
-  const hostname = hostnameOf(tx, service, task, tasks)
+  const hostname = hostnameOf(service, task, tasks)
   return { ...task, storage: make(v1.TaskStorage, { ...task.storage, hostname }) }
 }
 
@@ -41,7 +40,7 @@ export function adoptedHostnames(tx: ReadTx, service: Service): readonly SlotHos
   for (const [key, tasks] of Map.groupBy(tx.tasksOfService(service.id), keyOf)) {
     const task = tasks.find(each => keepsHostname(service, each, each.spec))
     if (!task) continue
-    const hostname = hostnameOf(tx, service, task, tasks)
+    const hostname = hostnameOf(service, task, tasks)
     if (hostname === derivedHostname(service, task)) names.delete(key)
     else names.set(key, { slot: task.slot, nodeId: task.slot ? '' : task.nodeId, hostname })
   }
@@ -67,7 +66,7 @@ export function inheritedHostnames(
   return slots.slice(0, KEPT_SLOTS_MAX).flatMap((from, index) => {
     if (!keepsHostname(old, from, spec)) return []
     const own = tasks.filter(task => isSameSlot(task, from))
-    return { ...from, slot: from.slot && index + 1, hostname: hostnameOf(tx, old, from, own) }
+    return { ...from, slot: from.slot && index + 1, hostname: hostnameOf(old, from, own) }
   })
 }
 
@@ -95,13 +94,13 @@ function keepsHostname(service: Service, slot: Slot, spec: Task['spec']): boolea
 }
 
 /** A running container takes precedence over the record, because it has the current data. */
-function hostnameOf(tx: ReadTx, service: Service, slot: Slot, tasks: readonly Task[]): string {
-  const named = tasks.filter(task => hostnameOfTask(tx, task) !== '').sort(byAge)
+function hostnameOf(service: Service, slot: Slot, tasks: readonly Task[]): string {
+  const named = tasks.filter(task => hostnameOfTask(task) !== '').sort(byAge)
   const last = named.findLast(hasRun) ?? named.at(-1)
-  if (last && hasRun(last) && !isTerminal(observedState(last))) return hostnameOfTask(tx, last)
+  if (last && hasRun(last) && !isTerminal(observedState(last))) return hostnameOfTask(last)
   return (
     recordedHostname(service, slot) ??
-    (last ? hostnameOfTask(tx, last) : derivedHostname(service, slot))
+    (last ? hostnameOfTask(last) : derivedHostname(service, slot))
   )
 }
 
@@ -109,12 +108,10 @@ function hasRun(task: Task): boolean {
   return Boolean(task.status?.runningAtMs) || observedState(task) === TaskState.STARTING
 }
 
-function hostnameOfTask(tx: ReadTx, { spec, status, storage, nodeId }: Task): string {
+function hostnameOfTask({ spec, status, storage }: Task): string {
   if (!hasDefaultHostname(spec)) return ''
-  const node = tx.get('node', nodeId)
-  const assigned = node && runsEarlierRelease(node) ? '' : storage?.hostname
   const { hostname, containerId = '' } = status?.container ?? {}
-  return hostname || assigned || shortContainerId(containerId)
+  return hostname || storage?.hostname || shortContainerId(containerId)
 }
 
 function recordedHostname(service: Service, slot: Slot): string | undefined {
@@ -124,9 +121,7 @@ function recordedHostname(service: Service, slot: Slot): string | undefined {
 /** Applications store this name with their data, so the algorithm must never change. */
 function derivedHostname(service: Service, { slot, nodeId }: Slot): string {
   const name = nameOf(service).toLowerCase()
-  const hash = createHash('sha256')
-    .update(`${name}/${slot || nodeId}`)
-    .digest('hex')
+  const digest = hash('sha256', `${name}/${slot || nodeId}`)
   const prefix = name.replace(/[^a-z0-9]/g, '-').slice(0, PREFIX_MAX)
-  return slot === 0 ? `${prefix}-${hash.slice(0, 10)}` : `${prefix}-${slot}-${hash.slice(0, 6)}`
+  return slot === 0 ? `${prefix}-${digest.slice(0, 10)}` : `${prefix}-${slot}-${digest.slice(0, 6)}`
 }

@@ -5,12 +5,11 @@ import { type MemberAddress, type Service, TaskState, v1 } from '../../proto/ind
 import { memoized } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { mayBeInGroup } from '../../services/model/group.ts'
-import { memberAddresses, mountsData } from '../../services/model/identity.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isJob } from '../../services/model/service.ts'
+import { mayBeInGroup } from '../../services/group/group.ts'
+import { memberAddresses, mountsData } from '../../services/task/identity.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isJob } from '../../services/service/service.ts'
 import { hasStaticAddresses } from '../../services/template/expand.ts'
-import { mayWrite } from '../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import type { AddressReservation } from './address-reservation.ts'
 import { adoptedHostnames } from './hostnames.ts'
@@ -49,7 +48,7 @@ export function recordSlotOf(tx: Tx, reservation: AddressReservation, taskId: st
 
 export function recordIdentities(tx: Tx, reservation: AddressReservation, id: string): void {
   const service = tx.get('service', id)
-  if (!service || !mayWrite(tx, 'keptVolumes')) return
+  if (!service) return
   const hostnames = adoptedHostnames(tx, service)
   const addresses = memberAttachments(tx, service).flatMap(
     each => each.used ?? reserve(tx, reservation, service, each) ?? [],

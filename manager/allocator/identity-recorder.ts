@@ -1,7 +1,7 @@
 import type { Service, Task } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
-import type { LoopDeps } from '../loops/loop.ts'
-import type { LoopWriter } from '../loops/writer.ts'
+import { observedState } from '../../services/task/task.ts'
+import type { LoopDeps } from '../controller/loop.ts'
+import type { LoopWriter } from '../controller/writer.ts'
 import type { Addresses } from './addresses.ts'
 import { mayHaveIdentities, newMembers, recordIdentities } from './identities.ts'
 
@@ -22,11 +22,6 @@ export class IdentityRecorder {
   noticeService(id: string, service: Service | undefined): void {
     if (!service || !mayHaveIdentities(service)) this.#identified.delete(id)
     else for (const ids of [this.#identified, this.#unrecorded]) ids.add(id)
-  }
-
-  /** Queues all services that may have identities. */
-  noticeLogFormat(): void {
-    for (const id of this.#identified) this.#unrecorded.add(id)
   }
 
   /** Returns whether the change has to be recorded. */

@@ -1,6 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import type { Network } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import { ipToNumber, tryIpToNumber } from '../../services/net/ip.ts'
 import { isIpv6Text } from '../../services/net/ipv6.ts'
 import { ipv6SubnetOf, subnetsOf } from '../../services/net/subnets.ts'

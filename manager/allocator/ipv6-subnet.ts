@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { IpamConfig, Network, NetworkSpec } from '../../proto/index.ts'
 import { objectError } from '../../runtime/errors.ts'
-import { specName } from '../../services/model/object-names.ts'
+import { specName } from '../../services/kinds/object-names.ts'
 import {
   formatIpv6Cidr,
   type Ipv6Cidr,
@@ -84,7 +84,7 @@ function freeSubnet(
   taken: readonly TakenIpv6[],
   name: string,
 ): Ipv6Cidr {
-  const unique = createHash('sha256').update(clusterId).digest('hex').slice(0, 10)
+  const unique = hash('sha256', clusterId).slice(0, 10)
   const site = BigInt(`0xfd${unique}`) << BigInt(128 - SITE_BITS)
   for (let tries = 0; tries < SUBNETS; tries++) {
     const place = BigInt((vni + tries) % SUBNETS) << BigInt(128 - SUBNET_BITS)

@@ -7,19 +7,19 @@ import {
   type Task,
   TaskState,
 } from '../../proto/index.ts'
-import { groupOf, mayBeInGroup } from '../../services/model/group.ts'
-import { memberAddresses, mountsData } from '../../services/model/identity.ts'
-import { isLostNode } from '../../services/model/node.ts'
-import { overlapConflict } from '../../services/model/overlap.ts'
-import { effectiveService, isCanarySlot } from '../../services/model/rollout.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
-import { byAge, isDesired, observedState } from '../../services/model/task.ts'
-import { outgoingSpec } from '../../services/model/working-revision.ts'
+import { groupOf, mayBeInGroup } from '../../services/group/group.ts'
+import { memberAddresses, mountsData } from '../../services/task/identity.ts'
+import { isLostNode } from '../../services/node/node.ts'
+import { overlapConflict } from '../../services/task/overlap.ts'
+import { effectiveService, isCanarySlot } from '../../services/release/rollout.ts'
+import { desiredReplicas } from '../../services/service/service.ts'
+import { byAge, isDesired, observedState } from '../../services/task/task.ts'
+import { outgoingSpec } from '../../services/release/working-revision.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { mustYield } from './claims.ts'
 import { addressesOf, holdsAddresses } from './held-addresses.ts'
 import { isOverlay } from './allocated.ts'
-import { groupSettings } from '../../services/model/group-settings.ts'
+import { groupSettings } from '../../services/group/settings.ts'
 
 /** Bounds the size of a service and of its entries in the endpoint tables. */
 const SLOTS_MAX = 256

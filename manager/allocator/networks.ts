@@ -1,18 +1,11 @@
 import type { Cluster, Network } from '../../proto/index.ts'
-import { displayName } from '../../services/model/object-names.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
 import { numberToIp, parseCidr } from '../../services/net/ip.ts'
 import { containerMtu, IPV6_MTU_MIN, type Encapsulation } from '../../services/net/mtu.ts'
-import { DEFAULT_SUBNET_SIZE, subnetsOf } from '../../services/net/subnets.ts'
+import { addressPoolsOf, DEFAULT_SUBNET_SIZE, subnetsOf } from '../../services/net/subnets.ts'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import {
-  collision,
-  findFreeSubnet,
-  DEFAULT_POOLS,
-  type UsedSubnet,
-  IPV4,
-  takenSubnets,
-} from './subnet.ts'
+import { collision, findFreeSubnet, type UsedSubnet, IPV4, takenSubnets } from './subnet.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { isIdleIngress } from './ingress.ts'
 import { chooseIpv6 } from './ipv6-subnet.ts'
@@ -134,7 +127,7 @@ function chooseSubnet(tx: ReadTx, cluster: Cluster, network: Network): string {
   if (requested !== '') return checkRequested(tx, network, requested)
   const taken = takenByOthers(tx, network)
   const spec = cluster.spec
-  const pools = spec?.defaultAddressPools.length ? spec.defaultAddressPools : DEFAULT_POOLS
+  const pools = addressPoolsOf(spec)
   const cut = spec?.defaultSubnetSize || DEFAULT_SUBNET_SIZE
   const size = network.spec?.ingress ? Math.max(cut, INGRESS_SIZE) : cut
   // Every node and every task with a published port needs an address on the ingress network, so it

@@ -8,9 +8,9 @@ import {
   type StandaloneContainer,
   type Task,
 } from '../../proto/index.ts'
-import { nameOf, specName } from '../../services/model/object-names.ts'
-import { PortSet, portsConflict } from '../../services/model/port.ts'
-import { hasProcess, isActive } from '../../services/model/task.ts'
+import { nameOf, specName } from '../../services/kinds/object-names.ts'
+import { PortSet, portsConflict } from '../../services/net/port.ts'
+import { hasProcess, isActive } from '../../services/task/task.ts'
 import { equal } from '../../runtime/equal.ts'
 import { labelledStack, storedOwner } from '../state/owner.ts'
 import type { ReadTx } from '../state/store/types.ts'

@@ -1,11 +1,8 @@
 import type { Network } from '../../proto/index.ts'
-import { displayName, nodeName } from '../../services/model/object-names.ts'
+import { displayName, nodeName } from '../../services/kinds/object-names.ts'
 import { cidrOf, type Cidr, formatCidr, overlaps, parseCidr } from '../../services/net/ip.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { allRoutes } from '../../services/net/overlaps.ts'
-
-/** The pools of a cluster that has none stored, which is possible if it was created before 0.4. */
-export const DEFAULT_POOLS: readonly string[] = ['10.0.0.0/8']
 
 /**
  * A subnet that is in use. `what` describes the network or route that uses it, for error messages.

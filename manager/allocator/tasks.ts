@@ -9,10 +9,10 @@ import type {
 } from '../../proto/index.ts'
 import { TaskState, v1 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
-import { matchesEndpoint } from '../../services/model/moving-ports.ts'
-import { displayName, specName } from '../../services/model/object-names.ts'
-import { PortSet } from '../../services/model/port.ts'
-import { isDesired, observedState } from '../../services/model/task.ts'
+import { matchesEndpoint } from '../../services/net/moving-ports.ts'
+import { displayName, specName } from '../../services/kinds/object-names.ts'
+import { PortSet } from '../../services/net/port.ts'
+import { isDesired, observedState } from '../../services/task/task.ts'
 import { macOf } from '../../services/net/ip.ts'
 import { isNodeLocal } from '../../services/net/local.ts'
 import { addressFor, ipv6AddressFor, hasStaticAddresses } from '../../services/template/expand.ts'
@@ -24,9 +24,8 @@ import { keptPorts } from './ports.ts'
 import { ingressNetwork, isMeshPort } from './ingress.ts'
 import { isAllocated, isOverlay } from './allocated.ts'
 import { statusIn } from '../state/task-status.ts'
-import { isStandby, isStandbyFor } from '../../services/model/standby.ts'
+import { isStandby, isStandbyFor } from '../../services/task/standby.ts'
 import { trafficSpec } from '../../services/routes/working.ts'
-import { mayWrite } from '../state/store/log-format.ts'
 import { withHostname } from './hostnames.ts'
 import { awaitsRecord, inheritedAddress } from './member-addresses.ts'
 import { bridgingAttachments } from './replaced-networks.ts'
@@ -96,7 +95,7 @@ function allocated(
   const networks = wanted.flatMap(each => attachmentOf(tx, reservation, task, each) ?? [])
   const bridging = service ? wanted.flatMap(each => bridgingAttachments(tx, service, each)) : []
   return {
-    ...(service && mayWrite(tx, 'keptVolumes') ? withHostname(tx, service, task) : task),
+    ...(service ? withHostname(tx, service, task) : task),
     networks: [...networks, ...bridging.flatMap(each => ifAvailable(tx, reservation, task, each))],
     localNetworks: localNetworks(tx, task),
     endpoint,

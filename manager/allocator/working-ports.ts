@@ -4,11 +4,11 @@
 import { make } from '../../proto/codec.ts'
 import { type Port, type Service, v1 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { hasSameTasks } from '../../services/model/same-tasks.ts'
+import { hasSameTasks } from '../../services/release/same-tasks.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isMeshPort } from './ingress.ts'
 import { findPortConflict, proxyPortAmong } from './ports.ts'
-import { portsConflict } from '../../services/model/port.ts'
+import { portsConflict } from '../../services/net/port.ts'
 
 /** Returns RevisionWatch.working_ports for a service that is being allocated `ports`. */
 export function workingPortsOf(

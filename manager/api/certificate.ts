@@ -10,7 +10,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../runtime/errors.ts'
 import { redact } from '../../services/kinds/redact.ts'
 import { normalizeHost } from '../../services/routes/address.ts'
 import { allowsHostName } from '../access/host-names.ts'
@@ -18,7 +18,6 @@ import { userOf } from '../access/principal.ts'
 import { type WantedCertificate, wantedCertificates } from '../certificates/wanted.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { ControlDeps } from './deps.ts'
-import { failedPrecondition } from './sequence.ts'
 
 const { ISSUER_NONE, ISSUER_ACME, ISSUER_CLUSTER, ISSUER_SECRET } = CertificateIssuer
 

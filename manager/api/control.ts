@@ -27,9 +27,10 @@ import {
 import { connectContainer, disconnectContainer } from './container/networks.ts'
 import { getObject, listObjects } from './objects.ts'
 import { createConfig, createSecret, removePayload, updatePayload } from './payload.ts'
-import { BundleUploads } from '../nodes/content/uploads.ts'
+import { BundleUploads } from '../images/uploads.ts'
 import { putBundle } from './stack/bundle.ts'
 import { checkpointStack, listCheckpoints, removeCheckpoint } from './stack/checkpoints.ts'
+import { cloneStack } from './stack/clone.ts'
 import { cancelRollback, rollBackWithData } from './stack/data-rollback.ts'
 import { locatePaths } from './stack/paths.ts'
 import { listEvents } from './watch/events.ts'
@@ -57,15 +58,11 @@ import { replaceSlot } from './service/replace.ts'
 import { decideRollout, pauseUpdate } from './service/rollout.ts'
 import { createService, removeService, updateService } from './service/service.ts'
 import { explainTask, getTask, listTasks } from './service/task.ts'
-import {
-  deployStack,
-  getStackSource,
-  listStackRevisions,
-  listStacks,
-  pinStackRevision,
-  removeStack,
-  rollBackStack,
-} from './stack/stack.ts'
+import { deployStack, rollBackStack } from './stack/deploy.ts'
+import { getStackSource, listStackRevisions, pinStackRevision } from './stack/history.ts'
+import { listStacks } from './stack/list.ts'
+import { planPromotion } from './stack/promotion.ts'
+import { removeStack } from './stack/remove.ts'
 import { backupCluster, listClusterBackups } from './cluster/backup.ts'
 import { backupVolume, cancelVolumeBackup } from './volume/backup/backup.ts'
 import { failoverVolume, setVolumeFailover } from './volume/failover.ts'
@@ -220,6 +217,7 @@ function stackHandlers({ call, serialized, read, dryRun, serialize }: Bindings) 
     putBundle: call((deps, request) => putBundle(deps, request, uploads)),
     deployStack: (request, caller) =>
       serialize((request.dryRun ? dryRun : call)(deployStack), request, caller),
+    planPromotion: read(planPromotion),
     listStackRevisions: read(listStackRevisions),
     getStackSource: read(getStackSource),
     pinStackRevision: call(pinStackRevision),
@@ -231,6 +229,8 @@ function stackHandlers({ call, serialized, read, dryRun, serialize }: Bindings) 
     checkpointStack: serialized(checkpointStack),
     listCheckpoints: read(listCheckpoints),
     removeCheckpoint: serialized(removeCheckpoint),
+    // It may wait for a repository, and must not hold up the source's deploys meanwhile.
+    cloneStack: (request, caller) => (request.dryRun ? dryRun : call)(cloneStack)(request, caller),
     listStacks: read(listStacks),
     removeStack: serialized(removeStack),
     restartStack: serialized(restartStack),

@@ -8,19 +8,19 @@ import {
   type TaskSpec,
   v1,
 } from '../../proto/index.ts'
-import { StatusError } from '../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../runtime/errors.ts'
 import { equal } from '../../runtime/equal.ts'
 import { newId } from '../../runtime/random.ts'
-import { specName } from '../../services/model/object-names.ts'
+import { specName } from '../../services/kinds/object-names.ts'
 import { validateConfig, validateSecret } from '../../services/spec/validate.ts'
 import { type ReadTx, type Tables } from '../state/store/types.ts'
 import { backupSecrets } from '../data/volumes/backup/secrets.ts'
 import { normalizeSecretSpec } from '../workloads/admission/secret.ts'
 import type { ControlDeps } from './deps.ts'
 import { type ObjectResponse, responseWith } from './objects.ts'
-import { checkSequence, readCommitted, failedPrecondition, requireSpec } from './sequence.ts'
+import { checkSequence, readCommitted, requireSpec } from './sequence.ts'
 import { requireUnused, usersOf, endWatchesUsing } from './usage.ts'
-import { allClaims } from '../nodes/routes/claims.ts'
+import { allClaims } from '../routes/claims.ts'
 import { routeId } from '../../services/routes/identity.ts'
 
 type Payloads = Pick<Tables, 'secret' | 'config'>

@@ -17,11 +17,6 @@ export function checkSequence(kind: Kind, object: StoreObject, specVersion: numb
   )
 }
 
-/** Creates the error for a valid request that is not allowed in the cluster's current state. */
-export function failedPrecondition(message: string): StatusError {
-  return new StatusError('FailedPrecondition', message)
-}
-
 /** @throws StatusError InvalidArgument if the request has no spec */
 export function requireSpec<T>(spec: T | null | undefined, what: string): T {
   if (spec === null || spec === undefined) {

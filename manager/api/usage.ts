@@ -1,13 +1,13 @@
 // Finds the services and tasks that use an object, so that it is not removed while in use.
 import type { Service, ServiceSpec, Task, TaskSpec } from '../../proto/index.ts'
+import { failedPrecondition } from '../../runtime/errors.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { displayName } from '../../services/model/object-names.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { displayName } from '../../services/kinds/object-names.ts'
+import { isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import { ownerOf } from '../state/owner.ts'
 import type { ControlDeps } from './deps.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
-import { failedPrecondition } from './sequence.ts'
-import { hasFallenBack, NO_WATCH } from '../../services/model/working-revision.ts'
+import { hasFallenBack, NO_WATCH } from '../../services/release/working-revision.ts'
 
 export interface ObjectUsers {
   readonly services: readonly string[]

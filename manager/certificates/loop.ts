@@ -5,13 +5,12 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { make } from '../../proto/codec.ts'
-import { supports } from '../../proto/log-format.ts'
 import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { TimeSlicer } from '../../runtime/pace.ts'
 import { FALLBACK_HOST } from '../../services/routes/identity.ts'
-import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
-import { Reconciler } from '../loops/reconciler.ts'
-import type { LoopWriter } from '../loops/writer.ts'
+import type { LeaderLoop, LoopDeps } from '../controller/loop.ts'
+import { Reconciler } from '../controller/reconciler.ts'
+import type { LoopWriter } from '../controller/writer.ts'
 import { parseCertificateBundle } from '../nodes/ca/site-bundle.ts'
 import type { StoreChange, Tx } from '../state/store/types.ts'
 import {
@@ -22,7 +21,7 @@ import {
 } from './decide.ts'
 import { createSiteAuthority, issueSiteCertificate, type SigningContext } from './site-authority.ts'
 import { wantedCertificates } from './wanted.ts'
-import { retainedSpecs } from '../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../services/release/working-revision.ts'
 
 /** Limits each pass, so that the first of many new names are served while the rest are signed. */
 const MAX_WRITES = 100
@@ -51,11 +50,7 @@ export function certificateKeeper(deps: LoopDeps): LeaderLoop {
 function affectsCertificates(change: StoreChange): boolean {
   const { kind, before, after } = change
   if (kind === 'certificate') return true
-  if (kind === 'cluster')
-    return (
-      before?.meta?.specVersion !== after?.meta?.specVersion ||
-      before?.logFormat !== after?.logFormat
-    )
+  if (kind === 'cluster') return before?.meta?.specVersion !== after?.meta?.specVersion
   if (kind !== 'service' && kind !== 'container') return false
   const specs = [before?.spec, after?.spec]
   if (kind === 'service')
@@ -101,9 +96,7 @@ async function currentAuthority(
   const { id, siteAuthority: current } = cluster
   const context = { nowMs: clock.now(), random }
   const isDue = isAuthorityDue(current, steps, context.nowMs)
-  const fallbackAddresses = supports(cluster, 'fallbackCertificate')
-    ? dueFallbackAddresses(current, hosts, context.nowMs)
-    : undefined
+  const fallbackAddresses = dueFallbackAddresses(current, hosts, context.nowMs)
   if (!isDue && !fallbackAddresses) return current
   let siteAuthority = current && !isDue ? current : await createSiteAuthority(id, current, context)
   if (fallbackAddresses) {

@@ -2,7 +2,7 @@
 import { CertificateIssuer, RouteTls, type WebRoute } from '../../proto/index.ts'
 import { ANY_HOST } from '../../services/routes/identity.ts'
 import { isPrivateName } from '../../services/routes/private-names.ts'
-import { routedWorkloads } from '../nodes/routed-workloads.ts'
+import { routedWorkloads } from '../routes/routed-workloads.ts'
 import type { ReadTx } from '../state/store/types.ts'
 
 export interface WantedCertificate {

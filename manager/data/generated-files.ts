@@ -1,7 +1,7 @@
 // A service that runs once may migrate data, which older code must not touch by itself. Files that
 // all other services only read, such as static assets, belong to its revision instead.
 import type { Service } from '../../proto/index.ts'
-import { pathsOverlap } from '../../services/model/host-path.ts'
+import { pathsOverlap } from '../../services/data/host-path.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { dataMounts } from './mount-changes.ts'
 

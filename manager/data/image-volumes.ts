@@ -2,17 +2,17 @@
 // possible only if a node has the image. Otherwise, an event reports it when the new task starts.
 import { make } from '../../proto/codec.ts'
 import { type Service, v1 } from '../../proto/index.ts'
-import { holdsDatabase, setsDataDirectory, storedRecords } from '../../services/model/databases.ts'
-import { type ImageVolumeChange, imageVolumeChanges } from '../../services/model/image-volumes.ts'
+import { holdsDatabase, setsDataDirectory, storedRecords } from '../../services/data/databases.ts'
+import { type ImageVolumeChange, imageVolumeChanges } from '../../services/data/image-volumes.ts'
 import {
   droppedVolumeText,
   dropsAnonymousMount,
   isRenewedSpec,
   keptVolumesOf,
   mountsByName,
-} from '../../services/model/kept-volumes.ts'
-import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
-import { byAge } from '../../services/model/task.ts'
+} from '../../services/data/kept-volumes.ts'
+import { nameOf, nodeNameOf } from '../../services/kinds/object-names.ts'
+import { byAge } from '../../services/task/task.ts'
 import type { ResolvedImages } from '../nodes/engines/image-id.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import type { DataRisk } from './risks.ts'

@@ -8,17 +8,18 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { STACK_LABEL } from '../../services/compose/stack.ts'
-import { volumeOfMount } from '../../services/model/bound-volume.ts'
-import { isSystemPath, normalPath, pathsOverlap } from '../../services/model/host-path.ts'
-import { coversAnonymousVolume, hasKeptVolumes } from '../../services/model/kept-volumes.ts'
-import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
-import { isScratchMount } from '../../services/model/scratch-mount.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
-import { satisfies } from '../../services/model/task-constraints.ts'
+import { claimsOfSpec } from '../../services/data/claims.ts'
+import { serviceVolumes } from '../../services/data/selections.ts'
+import { volumeOfMount } from '../../services/data/bound-volume.ts'
+import { isSystemPath, normalPath, pathsOverlap } from '../../services/data/host-path.ts'
+import { coversAnonymousVolume, hasKeptVolumes } from '../../services/data/kept-volumes.ts'
+import { nodeNameOf } from '../../services/kinds/object-names.ts'
+import { isScratchMount } from '../../services/data/scratch-mount.ts'
+import { desiredReplicas } from '../../services/service/service.ts'
+import { satisfies } from '../../services/task/constraints.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { volumeOfBind } from './volumes/directories/mounts.ts'
-import { homeOf } from './volumes/home.ts'
-import { declaredSharing, serviceVolumes } from './volumes/mounted.ts'
+import { slotHome } from './volumes/slot-home.ts'
 
 /** A mount of a named volume, or of a host path that can hold application data. */
 export interface DataMount {
@@ -28,18 +29,17 @@ export interface DataMount {
 }
 
 export function dataMounts(spec: ServiceSpec | null): readonly DataMount[] {
-  return (spec?.task?.container?.mounts ?? []).flatMap(mount => {
-    const { type, volumeSubpath } = mount
+  return claimsOfSpec(spec?.task).flatMap(({ kind, subpath, mount }) => {
     const source = mount.source.replace(
       /\{\{\s*\.Service\.Name\s*\}\}/g,
       spec?.annotations?.name ?? '',
     )
     // These templates expand to a source that no other service can have.
     if (source === '' || /\{\{[^}]*\.(?:Service|Task\.(?:ID|Name))/.test(source)) return []
-    if (type === MountType.VOLUME)
-      return { mount, location: volumeSubpath ? source + normalPath(volumeSubpath) : source }
+    if (kind === 'named')
+      return { mount, location: subpath ? source + normalPath(subpath) : source }
     const location = normalPath(source)
-    return type === MountType.BIND && !isSystemPath(location) ? { mount, location } : []
+    return isSystemPath(location) ? [] : { mount, location }
   })
 }
 
@@ -178,16 +178,7 @@ export function emptyCopies(tx: ReadTx, before: Service, after: Service): readon
     const isEmptyOn = (node: Node): boolean =>
       satisfies(constraints, node) && !volume.copies.some(({ nodeId }) => nodeId === node.id)
     if (!tx.list('node').some(isEmptyOn)) return []
-    const isAlone = tx
-      .list('service')
-      .every(other => other.id === after.id || !serviceVolumes(other.spec).includes(name))
-    const home = homeOf(volume, {
-      owner: `${nameOf(after)}.${slots}`,
-      kind: 'slot',
-      slots,
-      isAlone,
-      shared: declaredSharing(after.spec?.task, name),
-    })
+    const home = slotHome(tx, after, name, { slots })
     if (home.nodeIds.length > 0 || home.owner === undefined) return []
     const nodes = [...new Set(volume.copies.map(({ nodeId }) => nodeNameOf(tx, nodeId)))].toSorted()
     return `volume ${name} has data on ${nodes.join(', ')}, so new replicas on other nodes start with an empty copy`

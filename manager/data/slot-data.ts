@@ -10,16 +10,13 @@ import {
   type Task,
   v1,
   type Volume,
-  VolumeLocality,
 } from '../../proto/index.ts'
-import { hasExclusiveVolume } from '../../services/model/fencing.ts'
-import { boundPaths } from '../../services/model/host-path.ts'
-import { inheritsVolumes, isPreferredTarget } from '../../services/model/kept-volumes.ts'
-import { isLostNode } from '../../services/model/node.ts'
-import { byAge } from '../../services/model/task.ts'
-import { claimedPaths } from './paths/record.ts'
-import { pathsOfTask } from './paths/task-paths.ts'
-import { expandedMounts, mountedVolumes } from './volumes/mounted.ts'
+import { claimsOfSpec } from '../../services/data/claims.ts'
+import { claimedPaths, mountedVolumes, preferredPaths } from '../../services/data/selections.ts'
+import { hasExclusiveVolume } from '../../services/data/fencing.ts'
+import { inheritsVolumes, isPreferredTarget } from '../../services/data/kept-volumes.ts'
+import { isLostNode } from '../../services/node/node.ts'
+import { byAge, isStandalone } from '../../services/task/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isPortable } from './paths/home.ts'
 
@@ -43,9 +40,11 @@ export function awaitedTargets(
   { nodeId, volumes, areEmpty }: Pick<SlotVolumes, 'nodeId' | 'volumes' | 'areEmpty'>,
   volumeOf: (name: string) => Volume | undefined,
 ): readonly string[] {
-  // An exclusive volume, a failover and a restore all declare that the task is to run elsewhere.
+  // An exclusive volume and a failover policy declare that the task is to run elsewhere. A restore
+  // does so only for a standalone container, which it says that it recreates.
   const hasLeft = ({ name }: { readonly name: string }): boolean => {
-    const { lastMove, copies = [] } = volumeOf(name) ?? {}
+    const { lastMove, copies = [], failover } = volumeOf(name) ?? {}
+    if (!failover && !isStandalone(task)) return false
     const isHome = copies.some(copy => copy.nodeId === nodeId && !copy.unclaimed)
     return lastMove?.fromNodeId === nodeId && lastMove.error === '' && !isHome
   }
@@ -89,17 +88,7 @@ export function mayHaveSlotData(task: Task): boolean {
   return task.slot > 0 && (inheritsVolumes(task) || hasPreferredMount(task))
 }
 
-/** Returns the host paths with preferred locality that the task writes to. */
-export function preferredPaths(task: Task): readonly string[] {
-  const optional = pathsOfTask(task).flatMap(({ path, isOptional }) => (isOptional ? path : []))
-  if (optional.length === 0) return []
-  const volumeLocality = VolumeLocality.REQUIRED
-  return boundPaths(expandedMounts(task).map(mount => ({ ...mount, volumeLocality })))
-    .filter(({ path, writes }) => writes && optional.includes(path))
-    .map(({ path }) => path)
-}
-
-/** Returns one of those paths whose files exist only on the task's node. */
+/** Returns one of the preferredPaths() whose files exist only on the task's node. */
 export function localPreferredPath(tx: ReadTx, task: Task): string | undefined {
   return preferredPaths(task).find(
     path =>
@@ -132,6 +121,5 @@ export function withLastNode(task: Task, tasks: readonly Task[]): Task {
 }
 
 function hasPreferredMount({ spec }: Task): boolean {
-  const mounts = spec?.container?.mounts
-  return mounts?.some(mount => mount.volumeLocality === VolumeLocality.PREFERRED) ?? false
+  return claimsOfSpec(spec).some(({ isRequired }) => !isRequired)
 }

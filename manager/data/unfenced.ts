@@ -9,18 +9,15 @@ import {
   TaskState,
   v1,
   type Volume,
-  VolumeLocality,
 } from '../../proto/index.ts'
-import type { RunVolume } from '../../services/docker/containers/run-volumes.ts'
-import { volumeOfMount } from '../../services/model/bound-volume.ts'
-import { hasExclusiveVolume } from '../../services/model/fencing.ts'
-import { normalPath } from '../../services/model/host-path.ts'
-import { maxReplicas } from '../../services/model/service.ts'
-import { holdsResources, observedState } from '../../services/model/task.ts'
-import { isRemote } from '../../services/model/volume-driver.ts'
+import { claimsOfSpec, isDeclaredVolume, variesWith } from '../../services/data/claims.ts'
+import { mayWriteTo, pathsOfTask } from '../../services/data/selections.ts'
+import { claimsOf } from '../../services/data/task-claims.ts'
+import { hasExclusiveVolume } from '../../services/data/fencing.ts'
+import { maxReplicas } from '../../services/service/service.ts'
+import { holdsResources, isPerNode, observedState } from '../../services/task/task.ts'
+import { isRemote } from '../../services/data/volume-driver.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { isPerNode, pathsOfTask } from './paths/task-paths.ts'
-import { containerVolumes, expandedMounts, mayWriteTo } from './volumes/mounted.ts'
 import { firstTask } from './paths/advice.ts'
 import { mayUseVolumes } from './volumes/exclusive.ts'
 
@@ -73,13 +70,11 @@ export function hasReplicas(service: Service | undefined): boolean {
 }
 
 export function hasWritableMount({ spec }: Task): boolean {
-  return spec?.container?.mounts.some(({ source, readOnly }) => source !== '' && !readOnly) ?? false
+  return claimsOfSpec(spec).some(({ kind, writes }) => kind !== 'anonymous' && writes)
 }
 
 export function mountsRemoteVolume({ spec }: Task): boolean {
-  return (
-    spec?.container?.mounts.some(each => isRemote(each.volumeDriver, each.volumeOptions)) ?? false
-  )
+  return claimsOfSpec(spec).some(claim => claim.isRemote)
 }
 
 /** Returns the network storage that a replacement would share with this task on a DOWN node. */
@@ -107,10 +102,10 @@ export function singleWriterStorage(
   nodeIds: ReadonlySet<string>,
   facts: StorageFacts,
 ): string | undefined {
-  const volumes = requiredVolumes(task)
-  const remote = volumes.filter(({ name, driver, options }) => {
-    const spec = facts.volume(name)?.spec
-    return isRemote(driver, options) || isRemote(spec?.driver ?? '', spec?.options ?? {})
+  const volumes = claimsOf(task).filter(claim => isDeclaredVolume(claim) && claim.isRequired)
+  const remote = volumes.filter(claim => {
+    const spec = facts.volume(claim.name)?.spec
+    return claim.isRemote || isRemote(spec?.driver ?? '', spec?.options ?? {})
   })
   // A local volume leaves the node only after a fence, or a confirmation that the host is off.
   if (remote.length < volumes.length) return undefined
@@ -125,25 +120,13 @@ export function singleWriterStorage(
       )
       .map(({ path }) => path),
   ]
-  const perSlot = expandedMounts(task).filter((_, at) =>
-    task.spec?.container?.mounts[at]?.source.includes('.Task.Slot'),
-  )
+  const perSlot = claimsOf(task).filter(claim => variesWith(claim, '.Task.Slot'))
   return written.find(
-    name =>
-      !facts.hasReplicas || perSlot.some(({ source }) => normalPath(source) === normalPath(name)),
+    source => !facts.hasReplicas || perSlot.some(({ name, path }) => source === (name || path)),
   )
 }
 
 function mayHaveStarted(task: Task): boolean {
   const isUntried = task.desiredState === TaskState.READY || task.desiredState === TaskState.REMOVE
   return holdsResources(task) && !(isUntried && observedState(task) <= TaskState.READY)
-}
-
-function requiredVolumes(task: Task): readonly Omit<RunVolume, 'labels'>[] {
-  if (task.engine) return containerVolumes(task.engine.config)
-  return expandedMounts(task).flatMap(mount => {
-    const name = volumeOfMount(mount)?.name
-    if (!name || mount.volumeLocality !== VolumeLocality.REQUIRED) return []
-    return { name, driver: mount.volumeDriver, options: mount.volumeOptions }
-  })
 }

@@ -1,8 +1,8 @@
 // A manager reaches other systems only through these injected clients. A drill disables them all.
-import { disabledInDrill } from '../../services/model/drill.ts'
+import { disabledInDrill } from '../../services/node/drill.ts'
 import type { AlertTransport } from '../alerts/send.ts'
 import type { InternetClient } from '../certificates/internet.ts'
-import type { SaveState } from '../data/backups/loop.ts'
+import type { SaveState } from '../cluster-backup/loop.ts'
 import type { GitRunner } from '../git/runner.ts'
 import type { ExternalCaClient } from '../nodes/ca/cfssl.ts'
 

@@ -1,9 +1,9 @@
 // Removes from a backup whatever would make the nodes of a drill reach production.
 import type { Cluster, Node, RootCa, VolumeBackup } from '../../proto/index.ts'
-import { mapBackups } from '../../services/model/backup-destinations.ts'
+import { mapBackups } from '../../services/backup/destinations.ts'
 import { cancelBackups } from '../data/volumes/backup/requests.ts'
-import type { RestorableState } from '../data/cluster-restore/state.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import type { RestorableState } from '../cluster-backup/restore/state.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { dnsHookRunName } from '../../services/routes/dns-hook.ts'
 
 /**

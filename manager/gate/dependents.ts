@@ -1,16 +1,16 @@
 // A drain interrupts a task only after the tasks on its node that depend on it have stopped.
 // @see docs/design/replacement.md#the-gate
 import { type Service, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
-import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { exclusiveReason } from '../../services/model/overlap.ts'
-import { isDesired, isSameSlot, observedState, taskName } from '../../services/model/task.ts'
+import { migrationDeadlineMs, migrationNames } from '../../services/release/migrations.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { exclusiveReason } from '../../services/task/overlap.ts'
+import { isDesired, isSameSlot, observedState, taskName } from '../../services/task/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
-import { isDrainedFor } from '../../services/model/node.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { isDrainedFor } from '../../services/node/node.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { trusts, referencedService } from '../state/name-binding.ts'
 import { labelledStack, storedOwner } from '../state/owner.ts'
-import { joinedService } from '../../services/model/joined.ts'
+import { joinedService } from '../../services/service/joined.ts'
 
 /** How long a dependent may take to be replaced, and to exit after its grace period. */
 const LIMIT_MS = 120_000

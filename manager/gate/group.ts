@@ -1,19 +1,19 @@
 // The gate's last check: whether a group can spare a member.
 // @see docs/design/groups.md#the-check
 import { NodeAvailability, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
-import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/model/group.ts'
+import { groupOf, type MemberGroup, mayBeInGroup } from '../../services/group/group.ts'
 import {
   type GroupMember,
   groupWait,
   isWorkingMember,
   membersOf,
-} from '../../services/model/group-members.ts'
-import { nodeReference } from '../../services/model/node.ts'
-import { dataSlotName, isRunnable } from '../../services/model/task.ts'
+} from '../../services/group/members.ts'
+import { nodeReference } from '../../services/node/node.ts'
+import { dataSlotName, isRunnable } from '../../services/task/task.ts'
 import { memoized } from '../../runtime/collections.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import { statusIn } from '../state/task-status.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 
 export interface GroupCheckOptions {
   /** Set if successors have taken over, so that only the tasks that join these are interrupted. */

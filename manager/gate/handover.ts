@@ -11,22 +11,26 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { hasExclusiveVolume } from '../../services/model/fencing.ts'
+import { hasExclusiveVolume } from '../../services/data/fencing.ts'
 import {
   hasEnforcedLeases,
   isEngineDown,
   isEngineUp,
   isLostNode,
   isReady,
-} from '../../services/model/node.ts'
-import { nodeName } from '../../services/model/object-names.ts'
-import { overlapConflict } from '../../services/model/overlap.ts'
-import { portsConflict } from '../../services/model/port.ts'
-import type { StopCause } from '../../services/model/stop-cause.ts'
-import { observedState, taskLabel } from '../../services/model/task.ts'
-import { hasDefaultOrder, movesStopFirst } from '../../services/spec/default-order.ts'
+} from '../../services/node/node.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
+import { overlapConflict } from '../../services/task/overlap.ts'
+import { portsConflict } from '../../services/net/port.ts'
+import type { StopCause } from '../../services/task/stop-cause.ts'
+import { observedState, taskLabel } from '../../services/task/task.ts'
+import {
+  hasDefaultOrder,
+  isExplicitStartFirst,
+  movesStopFirst,
+} from '../../services/spec/default-order.ts'
 import type { PlannedStop } from './stop.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 
 /** The reason for a stop-first replacement of tasks that could overlap. */
 export const CONFIGURED_ORDER = 'the update order is stop-first'
@@ -68,7 +72,7 @@ export type HandoverOrder =
 /** Tasks overlap, unless they must not or the service's order stops the old one first. */
 export function orderOf(handover: Handover, context: OrderContext): HandoverOrder {
   const { predecessor, successor } = handover
-  const conflict = overlapConflict(context.spec, predecessor, successor)
+  const conflict = overlapConflict(context.spec, predecessor, successor, isUpdate(handover))
   if (conflict?.kind === 'spec') return { overlaps: false, reason: conflict.reason }
   const isStopFirst = isStopFirstMove(handover, context.spec, context.isFromFile)
   const moveReason = isStopFirst ? CONFIGURED_ORDER : undefined
@@ -84,7 +88,7 @@ export function orderOf(handover: Handover, context: OrderContext): HandoverOrde
 }
 
 /** A deploy displaces a task to change its networks or address, which is an update to its user. */
-function isUpdate({ cause, predecessor }: Handover): boolean {
+export function isUpdate({ cause, predecessor }: Omit<Handover, 'successor'>): boolean {
   return cause === 'update' || (cause === 'move' && Boolean(predecessor.displaced))
 }
 
@@ -108,9 +112,10 @@ function stopFirstReason(handover: Handover, context: OrderContext): string | un
   if (updateConfig?.order !== UpdateOrder.START_FIRST) return CONFIGURED_ORDER
   // If both tasks made their first write during an overlap, the slot could keep only one volume.
   const mayStoreData = handover.predecessor.status?.container?.hasUnwrittenVolumes
-  return mayStoreData && hasDefaultOrder(updateConfig)
-    ? 'it may store data in an anonymous volume'
-    : undefined
+  // The default order of a rollback is that of the update, which the user may have set.
+  const isDefault =
+    hasDefaultOrder(updateConfig) && !isExplicitStartFirst(context.spec?.update ?? null)
+  return mayStoreData && isDefault ? 'it may store data in an anonymous volume' : undefined
 }
 
 /**

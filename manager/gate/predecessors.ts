@@ -10,15 +10,15 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { memoized } from '../../runtime/collections.ts'
-import type { MemberGroup } from '../../services/model/group.ts'
-import { groupWait, holdsSlot, isWorkingMember } from '../../services/model/group-members.ts'
-import { isLostNode } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isDirty } from '../../services/model/outdated.ts'
-import { isRolloutHeld } from '../../services/model/rollout.ts'
-import { holdsResources, isDesired, isRunnable } from '../../services/model/task.ts'
-import { isRollback } from '../../services/model/update.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import type { MemberGroup } from '../../services/group/group.ts'
+import { groupWait, holdsSlot, isWorkingMember } from '../../services/group/members.ts'
+import { isLostNode } from '../../services/node/node.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isDirty } from '../../services/task/outdated.ts'
+import { isRolloutHeld } from '../../services/release/rollout.ts'
+import { holdsResources, isDesired, isRunnable } from '../../services/task/task.ts'
+import { isRollback } from '../../services/release/update.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { deleteKeepingData } from '../state/delete-service.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import {
@@ -214,7 +214,7 @@ function nextSlot(
   return slots.find(tasks => !tasks.some(works)) ?? slots[0]
 }
 
-/** The lower replica count keeps every leader, even one of 0.5, from filling the slot again. */
+/** The lower replica count keeps the orchestrator from filling the slot again. */
 function removeSlot(tx: Tx, old: Service, tasks: readonly Task[], nowMs: number): void {
   removeTasks(tx, tasks, old.spec, nowMs)
   const left = new Set(

@@ -11,12 +11,12 @@ import {
   type Wait,
   v1,
 } from '../../proto/index.ts'
-import { drainEndsWhenIdle } from '../../services/model/idle-drain.ts'
-import type { StopCause } from '../../services/model/stop-cause.ts'
-import { drainWaitMs, isOnHostNetwork, writtenVolumes } from '../../services/model/task-shutdown.ts'
-import { isJobTask, observedState } from '../../services/model/task.ts'
+import { drainEndsWhenIdle } from '../../services/task/idle-drain.ts'
+import type { StopCause } from '../../services/task/stop-cause.ts'
+import { drainWaitMs, isOnHostNetwork, writtenVolumes } from '../../services/task/shutdown.ts'
+import { isJobTask, observedState } from '../../services/task/task.ts'
 import { statusIn } from '../state/task-status.ts'
-import { isLasting } from '../../services/model/wait.ts'
+import { isLasting } from '../../services/wait/wait.ts'
 import type { Tx } from '../state/store/types.ts'
 import { type GroupCheckOptions, groupObstacle, requireMembers } from './group.ts'
 import { make } from '../../proto/codec.ts'

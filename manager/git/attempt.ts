@@ -4,10 +4,7 @@ import { type GitAttempt, type GitLink, GitState } from '../../proto/index.ts'
 /** A server that is down for longer misses the oldest statuses. */
 const REPORTS_MAX = 20
 const MESSAGE_CHARACTERS_MAX = 2_000
-/**
- * The revision of an attempt that a user cancelled. Every release repeats a cancelled attempt
- * only if it has no revision, whereas a 0.4 manager would drop a new field and deploy the commit.
- */
+/** The revision of an attempt that a user cancelled. Only an attempt without one is repeated. */
 const NEVER_DEPLOYED = 0xffff_ffff
 
 const REPORTS: Readonly<Record<GitState, readonly [state: string, description: string]>> = {

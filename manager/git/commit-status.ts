@@ -5,7 +5,7 @@ import { DeliveryError } from '../../services/alerts/notification.ts'
 import { adviceOf } from '../../services/alerts/responses.ts'
 import { loginOf } from '../../services/git/keys.ts'
 import { type GitUrl, parseGitUrl } from '../../services/git/url.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import type { InternetResponse } from '../certificates/internet.ts'
 
 export interface CommitStatusRequest {

@@ -8,7 +8,7 @@ import {
   GitState,
   type Revision,
 } from '../../proto/index.ts'
-import { isFailure, isProvisional, outcomeLines } from '../../services/model/deploy-outcome.ts'
+import { isFailure, isProvisional, outcomeLines } from '../../services/release/deploy-outcome.ts'
 import { isHalted, isPinPending, isUnserved, withAttempt } from './attempt.ts'
 import type { GitCheckout } from './runner.ts'
 

@@ -7,28 +7,36 @@ import {
   type Revision,
 } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { isUndecided } from '../../services/model/deploy-outcome.ts'
+import { isUndecided } from '../../services/release/deploy-outcome.ts'
 import { dataRollbackAdvice } from '../../services/format/checkpoint.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { type LeaderOperation, type OperationPlan, OperationRunner } from '../loops/operations.ts'
-import type { LoopWriter } from '../loops/writer.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import {
+  type LeaderOperation,
+  type OperationPlan,
+  OperationRunner,
+} from '../controller/operations.ts'
+import type { LoopWriter } from '../controller/writer.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { defaultCheckpoint } from '../workloads/checkpoints/retention.ts'
-import { revisionId } from '../workloads/revisions/history.ts'
+import { defaultCheckpoint } from '../data/checkpoints/retention.ts'
+import { revisionId } from '../revisions/history.ts'
 import { repeatedOutcome } from '../workloads/stack/outcome/state.ts'
 import { hasFailedRollout, isHalted } from './attempt.ts'
 import { isDeployDue, withOutcome, withRollback, withWatch } from './decide.ts'
-import { failureLines } from './failures.ts'
 import { migratingService } from './migration.ts'
 import { OutputTail } from './output.ts'
 import { keptVariablesLines } from './reverted-variables.ts'
 import { type AttemptDeps, AttemptRun } from './run-attempt.ts'
 import { hasOrphanedTokens, unusedRoles, unusedTokens } from './tokens.ts'
 import { migrationErrorLines } from './migration-errors.ts'
+import { stacksOfLabels } from '../../services/project/compose-project.ts'
+import { crashText, hasCrashed } from '../../services/task/crash.ts'
+import { byAge, taskLabel } from '../../services/task/task.ts'
 
 const RECHECK_MS = 5_000
 const FETCH_RETRY_MAX_MS = 30_000
 const STORED_CHARACTERS_MAX = 16 * 1024
+
+const SERVICES_MAX = 5
 
 export function gitDeployer(deps: AttemptDeps): OperationRunner<void> {
   const { store, clock } = deps
@@ -157,4 +165,22 @@ function outcomeOf(tx: ReadTx, link: GitLink, nowMs: number): DeployOutcome | un
   const revision = revisionOf(tx, link)
   if (!link.attempt?.unchanged) return revision?.outcome ?? undefined
   return repeatedOutcome(tx, nameOf(link), revision, nowMs)
+}
+
+/**
+ * A deploy's outcome names the services that failed. Their tasks know why.
+ * Describes the latest task of each service or hook that has failed since a stack's revision.
+ */
+function failureLines(tx: ReadTx, { stack, atMs }: Revision): readonly string[] {
+  const failed = tx
+    .list('task')
+    .filter(task => hasCrashed(task) && (task.meta?.createdAtMs ?? 0) >= atMs)
+    .filter(({ serviceLabels }) => stacksOfLabels(serviceLabels)[0] === stack?.name)
+  const latest = new Map(failed.toSorted(byAge).map(task => [task.serviceId, task]))
+  return [...latest.values()]
+    .slice(0, SERVICES_MAX)
+    .flatMap(task => [
+      `Task ${taskLabel(task, tx.get('node', task.nodeId))} failed: ${crashText(task)}`,
+      ...(task.status?.container?.lastLogLines ?? []).map(line => `  ${line}`),
+    ])
 }

@@ -1,6 +1,6 @@
 // The leader's loops for Git links, and what the API needs from them.
 import type { InternetClient } from '../certificates/internet.ts'
-import type { LeaderLoop, LoopDeps } from '../loops/loop.ts'
+import type { LeaderLoop, LoopDeps } from '../controller/loop.ts'
 import { gitDeployer } from './deployer.ts'
 import { GitPoller } from './poller.ts'
 import { gitReporter } from './reporter.ts'

@@ -2,8 +2,8 @@
 import { DeployState, type GitLink, type Revision, type SyncGitRequest } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { IGNORE_ERRORS_FLAG, isMigrationFailure } from '../../services/model/migrations.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { IGNORE_ERRORS_FLAG, isMigrationFailure } from '../../services/release/migrations.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { stackRevisions } from './pin.ts'
 

@@ -8,17 +8,17 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isJobTask, isRunnable, observedState } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isJobTask, isRunnable, observedState } from '../../services/task/task.ts'
 import { migrationFinding } from '../../services/status/git.ts'
 import { type Finding, REPORT_AFTER_MS } from '../../services/status/problem.ts'
 import { phaseWait } from '../../services/status/waits.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { partsOf } from '../workloads/stack/model/labels.ts'
-import { migrationDeadlineMs, migrationNames } from '../../services/model/migrations.ts'
+import { migrationDeadlineMs, migrationNames } from '../../services/release/migrations.ts'
 import { isDeployDue } from './decide.ts'
-import { waitCause, waitOf } from '../../services/model/wait.ts'
-import { revisionsOf } from '../workloads/revisions/stacks.ts'
+import { waitCause, waitOf } from '../../services/wait/wait.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 
 /**
  * Returns the name of a service that may be migrating data for the stack's rollout, or ''. That is

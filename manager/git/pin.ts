@@ -3,7 +3,6 @@ import {
   type GitLink,
   type GitPin,
   GitState,
-  NodeRole,
   type Revision,
   type SyncGitRequest,
 } from '../../proto/index.ts'
@@ -12,17 +11,15 @@ import { StatusError } from '../../runtime/errors.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { requireCommitSync } from '../../services/git/sync-commit.ts'
-import { isDrill } from '../../services/model/drill.ts'
-import { runsEarlierRelease } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { RESTORED } from '../data/cluster-restore/state.ts'
+import { isDrill } from '../../services/node/drill.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { RESTORED } from '../cluster-backup/restore/state.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { changedServices } from '../workloads/stack/outcome/state.ts'
 import { isUntried } from './decide.ts'
 import { isPinPending, isHalted, isPreparing, withPin } from './attempt.ts'
 import { differingVariables } from './reverted-variables.ts'
-import { revisionsOf, servicesOf } from '../workloads/revisions/stacks.ts'
+import { revisionsOf, servicesOf } from '../revisions/stacks.ts'
 
 export interface PinChoice {
   /** If undefined, the newest commit is deployed, unless the link is paused. */
@@ -32,27 +29,15 @@ export interface PinChoice {
 
 const NEWEST: PinChoice = { warnings: [] }
 
-/** A manager of 0.4 that became the leader would deploy the newest commit instead. */
-export function canPin(tx: ReadTx): boolean {
-  return !tx
-    .list('node')
-    .some(node => node.spec?.role === NodeRole.MANAGER && runsEarlierRelease(node))
-}
-
 /**
  * Returns undefined for the newest commit. `force` confirms a pinned commit that was rejected.
- * @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade
+ * @throws StatusError InvalidArgument
  */
-export function requestedPin(
-  tx: ReadTx,
-  link: GitLink,
-  { commit, force }: SyncGitRequest,
-): GitPin | undefined {
+export function requestedPin(link: GitLink, { commit, force }: SyncGitRequest): GitPin | undefined {
   if (typeof commit !== 'string') {
     const rejected = link.attempt?.state === GitState.GIT_REJECTED && link.pin
     return force && rejected ? pinOf(link, rejected.commit, rejected.isVerified) : undefined
   }
-  requireCommitSync({ syncsCommits: canPin(tx) })
   if (!/^[\da-f]{7,64}$/i.test(commit))
     throw new StatusError(
       'InvalidArgument',

@@ -1,14 +1,14 @@
 // Finds the newest commit of each link's branch. A poll that finds nothing new writes nothing.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { GitLink } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import type { LoopDeps } from '../loops/loop.ts'
+import type { LoopDeps } from '../controller/loop.ts'
 import {
   type LeaderOperation,
   type OperationOutcome,
   type OperationPlan,
   OperationRunner,
-} from '../loops/operations.ts'
+} from '../controller/operations.ts'
 import type { Tx } from '../state/store/types.ts'
 import { withCheckError } from './attempt.ts'
 import { willFetch, withRequestedHead } from './decide.ts'
@@ -106,9 +106,7 @@ export class GitPoller {
 
 /** Links with the same repository and credentials share a poll. */
 function keyOf(link: GitLink): string {
-  return createHash('sha256')
-    .update(JSON.stringify(remoteOf(link)))
-    .digest('hex')
+  return hash('sha256', JSON.stringify(remoteOf(link)))
 }
 
 function storePoll(

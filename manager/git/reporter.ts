@@ -5,8 +5,8 @@ import { messageOf } from '../../runtime/errors.ts'
 import { DeliveryPauses } from '../alerts/pauses.ts'
 import { isRefusal } from '../alerts/send.ts'
 import type { InternetClient } from '../certificates/internet.ts'
-import type { LoopDeps } from '../loops/loop.ts'
-import { type LeaderOperation, OperationRunner } from '../loops/operations.ts'
+import { ObjectController, type ObjectOperation } from '../controller/controller.ts'
+import type { LeaderLoop, LoopDeps } from '../controller/loop.ts'
 import type { Tx } from '../state/store/types.ts'
 import {
   commitStatusRequest,
@@ -24,11 +24,10 @@ interface Delivery {
   readonly failure?: unknown
 }
 
-export function gitReporter(deps: ReporterDeps): OperationRunner<Delivery> {
+export function gitReporter(deps: ReporterDeps): LeaderLoop {
   const pauses = new DeliveryPauses(deps.clock)
-  const operationOf = (link: GitLink, report: GitReport): LeaderOperation<Delivery> => ({
+  const operationOf = (link: GitLink, report: GitReport): ObjectOperation<Delivery> => ({
     key: [link.id, link.meta?.specVersion, report.commit, report.description].join('/'),
-    subject: { kind: 'link', id: link.id },
     async run({ signal }) {
       try {
         await send(deps, link, report, signal)
@@ -41,25 +40,17 @@ export function gitReporter(deps: ReporterDeps): OperationRunner<Delivery> {
     },
     store: (tx, outcome) => 'result' in outcome && record(tx, link.id, report, outcome.result),
   })
-  return new OperationRunner(deps, {
+  return new ObjectController(deps, {
     name: 'git-statuses',
     resource: 'git_statuses',
-    notice: ({ kind }) => kind === 'link',
-    stopped: () => pauses.retain([]),
-    async plan() {
-      const links = deps.store.view(tx => tx.list('link'))
-      pauses.retain(links)
-      const operations: LeaderOperation<Delivery>[] = []
-      let dueMs = Infinity
-      for (const link of links) {
-        const [report] = link.reports
-        if (!report) continue
-        const waitMs = pauses.remainingMs(link)
-        if (waitMs > 0) dueMs = Math.min(dueMs, deps.clock.now() + waitMs)
-        else operations.push(operationOf(link, report))
-      }
-      return { operations, dueMs }
+    kind: 'link',
+    decide(_, link, nowMs) {
+      const [report] = link.reports
+      if (!report) return {}
+      const waitMs = pauses.remainingMs(link)
+      return waitMs > 0 ? { dueMs: nowMs + waitMs } : { operations: [operationOf(link, report)] }
     },
+    forget: id => pauses.forget(id),
   })
 }
 

@@ -4,7 +4,7 @@ import { isObject } from '../../runtime/json.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { nameOf, specName } from '../../services/model/object-names.ts'
+import { nameOf, specName } from '../../services/kinds/object-names.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { currentContent, revisionAt } from '../workloads/stack/history/revisions.ts'
 

@@ -6,11 +6,10 @@ import { equal } from '../../runtime/equal.ts'
 import { hasCode, messageOf, StatusError } from '../../runtime/errors.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { contentName } from '../../services/git/attempt.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import type { LoopDeps } from '../loops/loop.ts'
-import type { OperationContext } from '../loops/operations.ts'
-import type { Tx } from '../state/store/types.ts'
-import { addressesOf } from './addresses.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import type { LoopDeps } from '../controller/loop.ts'
+import type { OperationContext } from '../controller/operations.ts'
+import type { ReadTx, Tx } from '../state/store/types.ts'
 import {
   hasFailedRollout,
   isHalted,
@@ -29,6 +28,8 @@ import { remoteOf } from './remote.ts'
 import { stackRevisions } from './pin.ts'
 import type { GitCheckout, GitDeployResult, GitRunner } from './runner.ts'
 import { issueAttemptToken } from './tokens.ts'
+import { allClaims } from '../routes/claims.ts'
+import { servicesOf } from '../revisions/stacks.ts'
 
 const RETRY_MS = 10_000
 /** How often a waiting attempt looks for a newer commit in the store. */
@@ -285,4 +286,18 @@ export class AttemptRun {
     })
     if (!isDone) throw new StatusError('Aborted', 'the link was changed')
   }
+}
+
+/**
+ * Returns each route of a stack as `host/path`, which any user who can view the stack sees, and the
+ * host names of other stacks, which a conflict reveals.
+ */
+function addressesOf(tx: ReadTx, stack: string): readonly string[] {
+  const own = servicesOf(tx, stack).flatMap(
+    ({ spec }) => spec?.routes.map(({ host, path }) => host + path) ?? [],
+  )
+  const others = allClaims(tx)
+    .filter(({ owner }) => owner !== stack)
+    .flatMap(({ routes, heldRoutes }) => [...routes, ...heldRoutes].map(({ host }) => host))
+  return [...new Set([...own, ...others])]
 }

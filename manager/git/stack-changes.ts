@@ -3,7 +3,7 @@ import { type GitLink, GitState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { shortCommit } from '../../services/git/link-text.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import type { CallerIdentity } from '../access/principal.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 import {
@@ -17,7 +17,7 @@ import {
 import { changedServices } from '../workloads/stack/outcome/state.ts'
 import { requireNoMigration } from './migration.ts'
 import { isLinkToken } from './tokens.ts'
-import { revisionsOf } from '../workloads/revisions/stacks.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 
 /**
  * Returns the link whose attempt is the caller, if it is one.

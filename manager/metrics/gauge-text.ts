@@ -29,11 +29,11 @@ export class GaugeText {
   of(own: Labels): SetGauge {
     const shared = appendLabels('', own)
     return (name, help, value, labels = {}) => {
-      let gauge = this.gauges.get(name)
-      if (gauge === undefined) {
-        gauge = { help, labels: Object.keys({ ...own, ...labels }), values: new Map() }
-        this.gauges.set(name, gauge)
-      }
+      const gauge = this.gauges.getOrInsertComputed(name, () => ({
+        help,
+        labels: Object.keys({ ...own, ...labels }),
+        values: new Map(),
+      }))
       const text = appendLabels(shared, labels)
       gauge.values.set(text === '' ? '' : `${text}}`, value)
     }

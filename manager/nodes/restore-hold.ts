@@ -6,7 +6,7 @@ import {
   isHeldByRestore,
   restoreHoldRejection,
   withRestoreHold,
-} from '../../services/model/restore-hold.ts'
+} from '../../services/node/restore-hold.ts'
 import type { ReadTx, Store } from '../state/store/types.ts'
 
 /** Whether the node has neither connected nor been released since a restore. */
@@ -16,7 +16,7 @@ export function needsRestoreCheck(node: Node | undefined): boolean {
 
 /**
  * Whether the node runs a task that is newer than the backup, or uses one on an absent node.
- * @param work unset if the agent cannot report it
+ * @param work if unset, the node is assumed to have newer work
  * @param awaitsPeers whether the node will wait for the absent nodes that are in the backup
  */
 export function hasNewerWork(

@@ -1,5 +1,6 @@
 import type { Service } from '../../proto/index.ts'
 import { setAsideServiceVolumes } from './left-volumes.ts'
+import { recordRemovedService } from './removed-services.ts'
 import type { Tx } from './store/types.ts'
 
 /** Deletes services and their revisions, including the revisions of a service that is gone. */
@@ -14,6 +15,9 @@ export function deleteService(tx: Tx, ...ids: readonly string[]): void {
 
 /** Deletes services, and sets aside their anonymous volumes that have data. */
 export function deleteKeepingData(tx: Tx, services: readonly Service[], nowMs: number): void {
-  for (const service of services) setAsideServiceVolumes(tx, service, nowMs)
+  for (const service of services) {
+    setAsideServiceVolumes(tx, service, nowMs)
+    recordRemovedService(tx, service)
+  }
   deleteService(tx, ...services.map(({ id }) => id))
 }

@@ -3,9 +3,9 @@
 // @see docs/design/access.md#generated-names
 import type { Service } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { hasIdForm, identifies } from '../../services/model/id-reference.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { containerIdOf } from '../../services/model/task-target.ts'
+import { hasIdForm, identifies } from '../../services/kinds/id-reference.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { containerIdOf } from '../../services/task/target.ts'
 import { trusts } from './name-binding.ts'
 import { hasPrefix, ownerOf, storedOwner } from './owner.ts'
 import { describe, foldName } from './store/kinds.ts'

@@ -1,12 +1,12 @@
 // Finds the host access that a spec gets from its fields and from the volumes that it mounts.
 import type { Service, ServiceSpec, TaskSpec, VolumeSpec } from '../../proto/index.ts'
 import { memoized } from '../../runtime/collections.ts'
-import type { SpecReference } from '../../services/fields/field.ts'
-import { SERVICE_SPEC, TASK_SPEC, VOLUME_SPEC } from '../../services/fields/specs.ts'
-import { specName } from '../../services/model/object-names.ts'
-import { matches } from '../../services/model/permissions.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
-import { isRemote } from '../../services/model/volume-driver.ts'
+import type { SpecReference } from '../../services/permissions/field.ts'
+import { SERVICE_SPEC, TASK_SPEC, VOLUME_SPEC } from '../../services/permissions/specs.ts'
+import { specName } from '../../services/kinds/object-names.ts'
+import { matches } from '../../services/permissions/permissions.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
+import { isRemote } from '../../services/data/volume-driver.ts'
 import { ownerOf } from './owner.ts'
 import type { ReadTx } from './store/types.ts'
 

@@ -2,8 +2,7 @@
 import { make } from '../../proto/codec.ts'
 import { type Service, type SlotVolumes, type Task, v1, type Volume } from '../../proto/index.ts'
 import { ANONYMOUS_LABEL } from '../../services/docker/swarm/write-volume.ts'
-import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
-import { isSetAsideVolume } from '../../services/model/set-aside.ts'
+import { keptVolumesOf } from '../../services/data/kept-volumes.ts'
 import { storedOwner } from './owner.ts'
 import type { ReadTx, Tx } from './store/types.ts'
 
@@ -40,16 +39,20 @@ export function markVolumesIfVanished(tx: Tx, before: Task, task: Task): void {
   const service = tx.get('service', task.serviceId)
   const kept = task.storage?.keepsVolumes ? keptVolumesOf(service, task) : undefined
   if (!service || kept?.nodeId !== task.nodeId) return
-  // The agent has marked the volumes, and accepts any token in the place of this one.
-  const marks = [{ nodeId: task.nodeId, mark: 'unknown', missing: '' }]
+  const marks = requiredMarks(task.nodeId)
   for (const volume of volumesOfSlot(tx, { ...kept, service }))
     if (!volume.meta) tx.create('volume', { ...volume, marks })
 }
 
-/** Turns an anonymous volume that was set aside into a slot's volume again. */
+/** The agent has marked a slot's volumes, and accepts any token in the place of this one. */
+export function requiredMarks(nodeId: string): Volume['marks'] {
+  return [{ nodeId, mark: 'unknown', missing: '' }]
+}
+
+/** Gives a slot an anonymous volume that was set aside, or was restored without its service. */
 export function reclaimKeptVolume(tx: Tx, name: string, slot: number): void {
   const [known] = tx.byName('volume', name)
-  if (!known || !isSetAsideVolume(known)) return
+  if (!known || isKeptVolume(known)) return
   const { setAside: _, ...volume } = known
   const copies = slot > 0 ? known.copies.map(copy => ({ ...copy, unclaimed: false })) : []
   const spec = make(v1.VolumeSpec, { annotations: { name, labels: LABELS } })

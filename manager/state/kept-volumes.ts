@@ -1,8 +1,8 @@
 // Records the anonymous volumes that tasks report.
 import type { SlotVolumes, Task } from '../../proto/index.ts'
-import { isPreferredTarget, isRenewedSpec } from '../../services/model/kept-volumes.ts'
-import { isEngineUp } from '../../services/model/node.ts'
-import { setAsideFrom } from '../../services/model/set-aside.ts'
+import { isPreferredTarget, isRenewedSpec } from '../../services/data/kept-volumes.ts'
+import { isEngineUp } from '../../services/node/node.ts'
+import { setAsideFrom } from '../../services/data/set-aside.ts'
 import {
   byAge,
   isDesired,
@@ -10,11 +10,10 @@ import {
   isSameSlot,
   isTerminal,
   observedState,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import type { ReadTx, Tx } from './store/types.ts'
-import { isJob } from '../../services/model/service.ts'
-import { mayWrite } from './store/log-format.ts'
-import { isStepTask } from '../../services/model/pre-start.ts'
+import { isJob } from '../../services/service/service.ts'
+import { isStepTask } from '../../services/release/pre-start.ts'
 import { setAsideLeftVolumes } from './left-volumes.ts'
 
 /** Maximum number of slots whose volumes are kept. It bounds the size of the service. */
@@ -37,7 +36,7 @@ function recordNames(tx: Tx, before: Task, task: Task): void {
   // A `pre_start` step prepares the volumes of its service's slot.
   const isStep = isStepTask(task)
   const service = tx.get('service', ((isStep && task.oneOffSource) || task).serviceId)
-  if (!service?.spec || isJob(service.spec) || !mayWrite(tx, 'keptVolumes')) return
+  if (!service?.spec || isJob(service.spec)) return
   // A node reports volumes without being asked once they have data.
   const kept = service.keptVolumes ?? { slots: [], renewal: 0 }
   const { slot, nodeId } = task
@@ -101,7 +100,11 @@ function recordEmptiness(tx: Tx, task: Task): void {
   tx.update('service', { ...service, keptVolumes: { ...service.keptVolumes, slots } })
 }
 
-/** Records the reports that a 0.4 leader stored, but ignored because it had not requested them. */
+/**
+ * Records the volumes that running tasks reported without being asked. Such a report is ignored
+ * while a successor runs, and its task sends no other. If the successor then crashes, the slot's
+ * data is that of the task which still runs.
+ */
 export function recordIgnoredReports(tx: Tx, serviceId: string): void {
   const hasRecords = Boolean(tx.get('service', serviceId)?.keptVolumes?.slots.length)
   for (const task of tx.tasksOfService(serviceId))

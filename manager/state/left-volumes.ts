@@ -3,19 +3,18 @@
 // @see docs/design/volumes.md#anonymous-volumes
 import { make } from '../../proto/codec.ts'
 import { type Service, type Task, v1 } from '../../proto/index.ts'
-import { fromBody, objectOf } from '../../services/docker/containers/run-body.ts'
-import { runVolumes } from '../../services/docker/containers/run-volumes.ts'
+import { containerVolumeNames } from '../../services/data/selections.ts'
 import { namesText } from '../../services/format/counted.ts'
-import { isPreferredTarget, mountsByName } from '../../services/model/kept-volumes.ts'
-import { nameOf, nodeNameOf } from '../../services/model/object-names.ts'
-import { setAsideFrom } from '../../services/model/set-aside.ts'
+import { isPreferredTarget, mountsByName } from '../../services/data/kept-volumes.ts'
+import { nameOf, nodeNameOf } from '../../services/kinds/object-names.ts'
+import { setAsideFrom } from '../../services/data/set-aside.ts'
 import {
   isSameSlot,
   isStandalone,
   isTerminal,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { ownerOf } from './owner.ts'
 import { setAside } from './set-aside.ts'
 import type { ReadTx, Tx } from './store/types.ts'
@@ -36,9 +35,9 @@ export function setAsideLeftVolumes(
 ): void {
   const service = tx.get('service', task.serviceId)
   const owner = ownerOf(tx, 'task', task)
-  const named = fromBody(task.engine?.config, [], body => runVolumes(objectOf(body, 'HostConfig')))
+  const named = task.engine ? containerVolumeNames(task.engine.config) : []
   for (const [target, name] of Object.entries(left.volumes)) {
-    if (mountsByName(service?.spec?.task, name) || named.some(each => each.name === name)) continue
+    if (mountsByName(service?.spec?.task, name) || named.includes(name)) continue
     const from = originOf(task, target)
     setAside(tx, { id: name, name, nodeId: left.nodeId, from, owner, reason, atMs })
   }
@@ -106,9 +105,15 @@ export function settleLeftVolumes(tx: Tx, before: Task, task: Task, nowMs: numbe
     if (areEmpty && !isPreferredTarget(task.spec, target)) {
       if (known && !known.backup && setAsideFrom(known) === originOf(task, target))
         tx.delete('volume', known.id)
-    } else if (task.keepsOutput) setAsideLeftVolumes(tx, task, left, nowMs, 'left by a job')
+    } else if (isJobOutput(task, target, name))
+      setAsideLeftVolumes(tx, task, left, nowMs, 'left by a job')
     else if (isAbandoned(tx, task, name)) setAsideLeftVolumes(tx, task, left, nowMs)
   }
+}
+
+/** A one-off command also mounts the volumes of its service's slot, which remain in use. */
+function isJobOutput({ keepsOutput, storage }: Task, target: string, name: string): boolean {
+  return keepsOutput && storage?.inheritedVolumes[target] !== name
 }
 
 /** Whether the task's slot or container now has other volumes. */

@@ -1,15 +1,15 @@
 // A name can be freed and taken by another stack, so every reference by name is bound to an owner.
 // @see docs/design/access.md#references-by-name
 import type { Role, Service, StandaloneContainer } from '../../proto/index.ts'
-import { ROUTES } from '../../services/fields/routes.ts'
-import { SERVICE_SPEC } from '../../services/fields/specs.ts'
-import { joinedService } from '../../services/model/joined.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { matches } from '../../services/model/permissions.ts'
+import { ROUTES } from '../../services/permissions/routes.ts'
+import { SERVICE_SPEC } from '../../services/permissions/specs.ts'
+import { joinedService } from '../../services/service/joined.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { matches } from '../../services/permissions/permissions.ts'
 import { hasPrefix, type OwnedObject, storedOwner } from './owner.ts'
 import { foldName } from './store/kinds.ts'
 import type { ReadTx } from './store/types.ts'
-import { retainedSpecs } from '../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../services/release/working-revision.ts'
 
 export type ReferringWorkload = Service | StandaloneContainer
 

@@ -1,8 +1,8 @@
 // Permissions apply to an object's owner, which is its stack, or its own name if it is not in a
 // stack.
 import type { Annotations, Revision, Task } from '../../proto/index.ts'
-import { stacksOfLabels } from '../../services/model/compose-project.ts'
-import { isStandalone, OWNER_LABEL } from '../../services/model/task.ts'
+import { stacksOfLabels } from '../../services/project/compose-project.ts'
+import { isStandalone, OWNER_LABEL } from '../../services/task/task.ts'
 import { nameOf } from './store/kinds.ts'
 import type { Kind, ReadTx, StoreObject } from './store/types.ts'
 
@@ -13,9 +13,9 @@ export interface OwnedObject {
 }
 
 /**
- * Returns the object's owner. Objects created by earlier releases, and volumes discovered on an
- * engine, have no recorded owner until their next update. Until then, the owner is derived from
- * their labels, which are also protected by admission control.
+ * Returns the object's owner. Some objects, such as volumes discovered on an engine, have no
+ * recorded owner until their next update. Until then, the owner is derived from their labels,
+ * which are also protected by admission control.
  */
 export function ownerOf(tx: Pick<ReadTx, 'get'>, kind: Kind, object: StoreObject): string {
   if (kind === 'task') return ownerOfTask(tx, object as Task)

@@ -1,6 +1,6 @@
 import type { StandaloneContainer, Task } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { containerName, isStandalone } from '../../services/model/task.ts'
+import { containerName, isStandalone } from '../../services/task/task.ts'
 import type { ReadTx } from './store/types.ts'
 import { requireUnambiguousName, type StackVisibility } from './generated-names.ts'
 

@@ -1,5 +1,5 @@
 import type { Task } from '../../proto/index.ts'
-import { isRunnable } from '../../services/model/task.ts'
+import { isRunnable } from '../../services/task/task.ts'
 import type { ReadTx } from './store/types.ts'
 
 /**

@@ -2,7 +2,7 @@
 // @see docs/design/volumes.md#set-aside-data
 import { make } from '../../proto/codec.ts'
 import { type SetAside, v1 } from '../../proto/index.ts'
-import { SET_ASIDE_LABEL, setAsideFrom } from '../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL, setAsideFrom } from '../../services/data/set-aside.ts'
 import { isKeptVolume } from './kept-volume-objects.ts'
 import type { Tx } from './store/types.ts'
 

@@ -1,12 +1,12 @@
 // Chooses the slot of a service whose data a one-off command or a step uses, and its node.
 import type { OneOff, Service, ServiceSpec, Task } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { keptVolumesOf } from '../../services/model/kept-volumes.ts'
-import { acceptsTasks } from '../../services/model/node.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { desiredReplicas, isGlobal } from '../../services/model/service.ts'
-import { writtenVolumes } from '../../services/model/task-shutdown.ts'
-import { byAge, isActive } from '../../services/model/task.ts'
+import { keptVolumesOf } from '../../services/data/kept-volumes.ts'
+import { acceptsTasks } from '../../services/node/node.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { desiredReplicas, isGlobal } from '../../services/service/service.ts'
+import { writtenVolumes } from '../../services/task/shutdown.ts'
+import { byAge, isActive } from '../../services/task/task.ts'
 import type { ReadTx } from './store/types.ts'
 
 export type OneOffPlace = Pick<OneOff, 'slot' | 'nodeId' | 'anonymousVolumes'>

@@ -7,11 +7,11 @@ import {
   byOwner,
   runsSameProgram,
   SERVICES_MIN,
-} from '../../services/model/group.ts'
-import { groupSettings } from '../../services/model/group-settings.ts'
-import { memberAddresses } from '../../services/model/identity.ts'
-import { maxReplicas } from '../../services/model/service.ts'
-import { byAge } from '../../services/model/task.ts'
+} from '../../services/group/group.ts'
+import { groupSettings } from '../../services/group/settings.ts'
+import { memberAddresses } from '../../services/task/identity.ts'
+import { maxReplicas } from '../../services/service/service.ts'
+import { byAge } from '../../services/task/task.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
 
 const ARBITER_COMMAND = /(?:^|[\s/])(?:mongod|--replSet)(?:[\s=]|$)/

@@ -5,16 +5,16 @@
 import { make } from '../../proto/codec.ts'
 import { type Checkpoint, type Service, type Stack, v1 } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { isSetAside } from '../../services/model/checkpoint.ts'
-import { rollbackTarget } from '../../services/model/deploy-outcome.ts'
-import { isRunnable } from '../../services/model/task.ts'
+import { isSetAside } from '../../services/data/checkpoint.ts'
+import { rollbackTarget } from '../../services/release/deploy-outcome.ts'
+import { isRunnable } from '../../services/task/task.ts'
 import type { ReadTx, Tx } from '../state/store/types.ts'
-import { newestRevision } from '../workloads/checkpoints/records.ts'
-import type { RestoreEndings } from '../workloads/checkpoints/restorer.ts'
-import { restoreTargets } from '../workloads/checkpoints/targets.ts'
-import { revisionsOf } from '../workloads/revisions/stacks.ts'
+import { newestRevision } from '../data/checkpoints/records.ts'
+import { restoreTargets } from '../data/checkpoints/targets.ts'
+import { revisionsOf } from '../revisions/stacks.ts'
 import { transition } from '../workloads/rollout/machine.ts'
 import { restoreFilesOf } from '../workloads/rollout/returning-files.ts'
+import type { RestoreCode } from '../workloads/stack/undo/finish.ts'
 
 const { Cause, State } = v1.Checkpoint
 
@@ -31,17 +31,14 @@ export function convertServiceCopies(tx: Tx): void {
   }
 }
 
-/** @param ofStack the endings of a user's rollback, which affects the whole stack */
-export function withServiceRestores(clock: Clock, ofStack: RestoreEndings): RestoreEndings {
-  return {
-    abandoned: (tx, restoring) => ofStack.abandoned(tx, restoring),
-    restored(tx, restoring) {
-      const { serviceId } = restoring.checkpoint
-      if (serviceId === '') return ofStack.restored(tx, restoring)
-      const service = tx.get('service', serviceId)
-      if (service) startOnRestoredData(tx, service, clock.now())
-      return 0
-    },
+/** @param ofStack ends a user's rollback, which affects the whole stack */
+export function withServiceRestores(clock: Clock, ofStack: RestoreCode): RestoreCode {
+  return (tx, restoring) => {
+    const { serviceId } = restoring.checkpoint
+    if (serviceId === '') return ofStack(tx, restoring)
+    const service = tx.get('service', serviceId)
+    if (service) startOnRestoredData(tx, service, clock.now())
+    return 0
   }
 }
 

@@ -1,4 +1,5 @@
 // Interprets a receiver's response, and removes the channel's secrets from it.
+import { retryAfterMs } from '../../runtime/retry-after.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { ParsedDestination } from './destination.ts'
 import { shorten } from './message.ts'
@@ -34,7 +35,7 @@ export function adviceOf(
   { status, headers, body }: ChannelResponse,
   nowMs: number,
 ): DeliveryAdvice {
-  const waitMs = retryAfterMs(headers['retry-after'], body, nowMs)
+  const waitMs = requestedDelayMs(headers['retry-after'], body, nowMs)
   const isTransient = status >= 500 || status === 408 || status === 429 || waitMs !== undefined
   return { permanent: !isTransient, retryAfterMs: waitMs }
 }
@@ -78,8 +79,11 @@ function encodings(secret: string): readonly string[] {
 }
 
 /** The header has seconds or a date. Discord and Telegram put seconds in the body. */
-function retryAfterMs(header: string | undefined, body: string, nowMs: number): number | undefined {
-  const value = header ?? /"retry_after"\s*:\s*([\d.]+)/.exec(body)?.[1] ?? ''
-  const waitMs = /^[\d.]+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - nowMs
+function requestedDelayMs(
+  header: string | undefined,
+  body: string,
+  nowMs: number,
+): number | undefined {
+  const waitMs = retryAfterMs(header ?? /"retry_after"\s*:\s*([\d.]+)/.exec(body)?.[1], nowMs) ?? 0
   return waitMs > 0 ? Math.min(Math.ceil(waitMs), RETRY_AFTER_MS_MAX) : undefined
 }

@@ -1,6 +1,6 @@
 // Defines how each compose file key is handled. `reference.ts` generates the manual's table from
 // these definitions, and ComposeReader.only() enforces them.
-import type { IgnoredCategory, IgnoredSetting } from '../model/ignored-setting.ts'
+import type { IgnoredCategory, IgnoredSetting } from '../service/ignored-setting.ts'
 
 export type KeySupport =
   | { readonly kind: 'honoured' }

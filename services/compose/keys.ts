@@ -1,18 +1,19 @@
 // The keys that a compose file may contain, grouped by section.
 import { FIELDS } from '../container/fields.ts'
 import { keys } from './key-support.ts'
+import { composeKeys } from '../spec/field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS, UPDATE_FIELDS } from '../spec/service-fields.ts'
 
 export { HEALTHCHECK } from '../container/healthcheck.ts'
 export { HOOK } from '../container/hooks.ts'
 export { ULIMIT } from '../container/ulimits.ts'
 
 export const FILE = keys(
-  'version name include services networks volumes configs secrets x-skein',
+  'version name include services jobs networks volumes configs secrets x-skein',
   {},
   {
     models:
       'not supported in a cluster; run the model server as a service and pass its address in "environment"',
-    jobs: 'not supported; define each job as a service with deploy.mode: replicated-job, and give it x-skein.schedule to run it at set times',
   },
 )
 
@@ -20,6 +21,10 @@ export const FILE_EXTRA = keys('atomic backup checkpoint paths')
 export const PATH_EXTRA = keys('kind sync')
 export const INCLUDE = keys('path project_directory env_file')
 export const EXTENDS = keys('service file')
+/** A job also has the keys of a service. */
+export const JOB = keys('triggers', {}, { extends: 'not supported for jobs; use a YAML anchor' })
+export const TRIGGERS = keys('manual schedule')
+export const TRIGGER_SCHEDULE = keys('cron timezone concurrency missed_fires')
 export const ENV_FILE = keys('path required format')
 
 const IGNORED_CPU_SET = 'ignored because nodes have different CPUs'
@@ -147,12 +152,10 @@ export const RESERVATIONS = keys('cpus memory generic_resources devices', {
 })
 export const GENERIC_RESOURCE = keys('discrete_resource_spec')
 export const DISCRETE_RESOURCE = keys('kind value')
-export const PLACEMENT = keys('constraints preferences max_replicas_per_node')
+export const PLACEMENT = keys(`constraints preferences ${composeKeys(PLACEMENT_FIELDS)}`)
 export const PREFERENCE = keys('spread')
-export const RESTART_POLICY = keys('condition delay max_attempts window')
-export const UPDATE_CONFIG = keys(
-  'parallelism delay failure_action monitor max_failure_ratio order',
-)
+export const RESTART_POLICY = keys(composeKeys(RESTART_FIELDS))
+export const UPDATE_CONFIG = keys(composeKeys(UPDATE_FIELDS))
 
 export const BUILD = keys(
   `context dockerfile dockerfile_inline target args secrets ssh cache_from cache_to no_cache no_cache_filter pull

@@ -1,6 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import type { ServiceSpecInit } from '../../proto/index.ts'
-import { checkObjectName, isObjectName } from '../model/names.ts'
+import { checkObjectName, isObjectName } from '../kinds/names.ts'
 import { readPayloads } from './objects/secrets-and-configs.ts'
 import { readBuilds } from './service/build.ts'
 import { checkService } from './reader/check.ts'
@@ -26,6 +26,7 @@ import { checkServicePlaintext, encryptedSettingIn } from './x-skein/ciphertext.
 import { EXTENSION_KEYS } from './x-skein/extensions.ts'
 import { readPathSettings } from './x-skein/paths.ts'
 import { certificateKeys } from './x-skein/routes.ts'
+import { withJobsAsServices } from './service/jobs.ts'
 
 /** Like parseComposeFiles(), but for a single file. */
 export function parseCompose(text: string, options: ComposeOptions): Stack {
@@ -65,7 +66,7 @@ export function parseProject(
   const findings = diagnosticsFor(options)
   const { name, tree } = activeProject(files, options, findings)
   const read = findings.attempt(() =>
-    readStack(new ComposeReader(tree, ''), name, options, findings),
+    readStack(new ComposeReader(withJobsAsServices(tree), ''), name, options, findings),
   )
   findings.assertNoErrors()
   if (read === undefined)
@@ -143,20 +144,27 @@ function readStack(
       // error.
       if (findings.errorCount === before) checkService(spec, service)
     })
+  const hasInactiveServices = findings.inactiveServices.length > 0
   if (root.get('services')?.entries().length === 0 || !root.has('services'))
     root.fail(
-      findings.hasInactiveServices
+      hasInactiveServices
         ? 'all services belong to inactive profiles; activate one with --profile'
         : 'the file declares no services',
     )
   const used = new Set(
     [...services.values()].flatMap(spec => (spec.task?.networks ?? []).map(({ target }) => target)),
   )
-  const file = { context, services, hasInactiveServices: findings.hasInactiveServices }
+  const file = { context, services, hasInactiveServices }
+  const unused = [...context.networks.values()].filter(({ name }) => !used.has(name))
+  const inactiveObjects = [
+    ...findings.inactiveServices.map(key => `service ${serviceName(stack, key)}`),
+    ...unused.map(({ name }) => `network ${name}`),
+  ]
   const checkpointSettings = readCheckpoint(root.get('x-skein')?.given('checkpoint'), file)
   return {
     name: stack,
     ...(checkpointSettings && { checkpointSettings }),
+    ...(hasInactiveServices && { inactiveObjects }),
     ...writtenName(root, stack, options),
     isAtomic:
       root.get('x-skein')?.only(FILE_EXTRA, EXTENSION_KEYS).get('atomic')?.boolean() ?? false,

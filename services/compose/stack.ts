@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type {
   CheckpointSettings,
   ConfigSpecInit,
@@ -9,13 +9,13 @@ import type {
   ServiceSpecInit,
   StackBackupSettings,
 } from '../../proto/index.ts'
-import { OBJECT_NAME_MAX } from '../model/names.ts'
+import { OBJECT_NAME_MAX } from '../kinds/names.ts'
 import type { CiphertextUse } from './file/diagnostics.ts'
 import type { ComposeVariables } from './file/interpolate.ts'
-import type { VolumePolicy } from '../model/volume-policy.ts'
-import type { Remark } from '../model/remarks.ts'
+import type { VolumePolicy } from '../backup/volume-policy.ts'
+import type { Remark } from '../stack/remarks.ts'
 
-export { STACK_LABEL } from '../model/compose-project.ts'
+export { STACK_LABEL } from '../project/compose-project.ts'
 
 /** Label that holds the image name as written in the compose file. */
 export const IMAGE_LABEL = 'com.docker.stack.image'
@@ -55,7 +55,7 @@ const KEPT_LENGTH = 45
  */
 export function shortened(name: string, lengthMax: number): string {
   if (name.length <= lengthMax) return name
-  const digest = createHash('sha256').update(name).digest('hex').slice(0, DIGEST_LENGTH)
+  const digest = hash('sha256', name).slice(0, DIGEST_LENGTH)
   return `${name.slice(0, KEPT_LENGTH)}-${digest}`
 }
 
@@ -151,6 +151,8 @@ export interface Stack {
   readonly volumes: ReadonlyMap<string, DeclaredObject<VolumeDeclaration>>
   readonly builds: readonly ComposeBuild[]
   readonly hostPaths: readonly HostPath[]
+  /** What only inactive profiles have, such as `service shop_debug` and `network shop_tools`. */
+  readonly inactiveObjects?: readonly string[] | undefined
   /** The cluster's names of the services that ask for the engine's default bridge. */
   readonly defaultBridgeServices?: readonly string[]
   /** The value of `x-skein.backup`. */

@@ -1,7 +1,9 @@
 import { type Node, NodeRole } from '../../proto/index.ts'
-import { nodeAddress } from '../model/node.ts'
+import { nodeAddress } from '../node/node.ts'
 import { contains, tryIpToNumber } from '../net/ip.ts'
 import type { Constraint } from './parse.ts'
+import { isOutdated } from '../node/outdated.ts'
+import { SEAL_NODE_LABEL } from '../seal/constraint.ts'
 
 /**
  * Whether the node satisfies the constraint. A value that the node does not have is treated as an
@@ -9,6 +11,7 @@ import type { Constraint } from './parse.ts'
  * architecture is compared exactly as the engine reports it.
  */
 export function matches(constraint: Constraint, node: Node): boolean {
+  if (constraint.label === SEAL_NODE_LABEL) return !isOutdated(node)
   const equal =
     constraint.key === 'node.ip'
       ? addressIn(constraint, node)

@@ -1,6 +1,6 @@
 import { ErrorCollector } from '../../runtime/error-collector.ts'
-import { HOSTNAME_MAX, isHostName } from '../model/hostname.ts'
-import { serviceOfMode } from '../model/joined.ts'
+import { HOSTNAME_MAX, isHostName } from '../net/hostname.ts'
+import { serviceOfMode } from '../service/joined.ts'
 import { checkBytes, checkTemplated, textBytes } from '../spec/check.ts'
 import { CAPABILITIES } from '../spec/kernel-names.ts'
 import { isTemplate } from '../template/parser.ts'

@@ -34,6 +34,9 @@ export type FlagForm = 'switch' | 'list' | 'map'
 export interface FieldFlag {
   /** Parses the flag's value. @throws an error that identifies the flag if `parse` throws */
   value<T>(parse: (text: string) => T): T | undefined
+  durationMs(): number | undefined
+  /** Returns the index of the flag's value in `words`. */
+  choice(words: readonly string[]): number | undefined
   isOn(): boolean | undefined
   /** Applies the user's additions and removals to `before`. */
   list(before: readonly string[]): readonly string[]

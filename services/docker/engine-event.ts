@@ -1,7 +1,7 @@
 import { type ContainerLabels, matchesSwarmLabels, shownLabels } from './containers/labels.ts'
 import type { DockerFilters } from './filters.ts'
-import { HIDDEN } from '../fields/field.ts'
-import { LABEL_VALUES } from '../fields/hidden-values.ts'
+import { HIDDEN } from '../permissions/field.ts'
+import { LABEL_VALUES } from '../permissions/hidden-values.ts'
 
 interface EngineEvent {
   readonly Type?: string

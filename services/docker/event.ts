@@ -1,5 +1,4 @@
 import type { Event } from '../../proto/index.ts'
-import { releasedChange } from '../model/released-messages.ts'
 import type { DockerFilters } from './filters.ts'
 import { type Json, omitEmpty } from './json.ts'
 
@@ -73,7 +72,7 @@ function dockerAction({ kind, action, askedDriver }: Event): string {
  */
 function changeOf(event: Event): Readonly<Record<string, string>> {
   const { kind, action } = event
-  const { from, to } = event.fields ?? releasedChange(event)
+  const { from = '', to = '' } = event.fields ?? {}
   const pair = (name: string): Readonly<Record<string, string>> =>
     from === '' ? {} : { [`${name}.old`]: from, [`${name}.new`]: to }
   if (kind === 'service' && (action === 'update' || action === 'autoscale')) return pair('replicas')

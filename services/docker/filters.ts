@@ -1,6 +1,6 @@
 import { StatusError } from '../../runtime/errors.ts'
 import { isObject, tryParseJson } from '../../runtime/json.ts'
-import { HIDDEN } from '../fields/field.ts'
+import { HIDDEN } from '../permissions/field.ts'
 
 /**
  * The `filters` parameter of a list request. An object matches if, for every key, at least one of

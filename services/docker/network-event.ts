@@ -1,7 +1,7 @@
 // Translates the events that an engine emits when a container joins or leaves a network. These
 // events use the engine's local network names.
 import type { Network } from '../../proto/index.ts'
-import { specName } from '../model/object-names.ts'
+import { specName } from '../kinds/object-names.ts'
 import { isHidden } from './containers/networks.ts'
 import type { DockerFilters } from './filters.ts'
 import { driverOf } from './swarm/write-network.ts'

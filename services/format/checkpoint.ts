@@ -4,6 +4,7 @@ import {
   type CheckpointData,
   type CheckpointPlan,
   type CheckpointRestore,
+  type RestoreMapping,
   type RestoreStackResponse,
   type UncoveredData,
   CheckpointPlanAction as Action,
@@ -12,7 +13,7 @@ import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from './counted.ts'
 import { humanSize } from './size.ts'
 import { humanDuration } from './duration.ts'
-import { shortCheckpointId } from '../model/checkpoint.ts'
+import { shortCheckpointId } from '../data/checkpoint.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
 export const CHECKPOINT_ACTIONS = ['take', 'suggest', 'skip', 'restore'] as const
@@ -74,6 +75,19 @@ export function takesCheckpoint(plan: CheckpointPlan | null | undefined): boolea
   return plan?.action === Action.TAKE && plan.covered.length > 0
 }
 
+/** Returns the command that undoes a deploy with its data, if the deploy takes a checkpoint. */
+export function dataRollbackCommand(
+  stack: string,
+  plan: CheckpointPlan | null | undefined,
+): string | undefined {
+  if (!plan || !takesCheckpoint(plan)) return undefined
+  // A dry run has no ID yet. Unlike an ID, --with-data needs a revision that has succeeded.
+  const id = shortCheckpointId(plan.checkpointId)
+  return id
+    ? `skein stack rollback --checkpoint ${id} ${shellQuote(stack)}`
+    : `skein stack rollback --with-data ${shellQuote(stack)}`
+}
+
 /**
  * Returns the next step after the failure of a deploy that has taken a checkpoint.
  * @param takenId that checkpoint, which is advised if no release with a checkpoint has succeeded
@@ -121,13 +135,17 @@ export interface RestoreSummary {
   readonly notes: readonly string[]
 }
 
+function pastTime(atMs: number, nowMs: number): string {
+  const time = `${new Date(atMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  return `${time} (${humanDuration(nowMs - atMs).toLowerCase()} ago)`
+}
+
 function discardedWrites(
   { takenAtMs, covered }: CheckpointPlan,
   nowMs: number,
 ): Pick<RestoreSummary, 'discards' | 'discarded'> {
-  const time = `${new Date(takenAtMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
   return {
-    discards: `It discards everything written since ${time} (${humanDuration(nowMs - takenAtMs).toLowerCase()} ago) to:`,
+    discards: `It discards everything written since ${pastTime(takenAtMs, nowMs)} to:`,
     discarded: covered.map(each => `${each.name} on ${each.nodeName}`),
   }
 }
@@ -135,7 +153,7 @@ function discardedWrites(
 /** Like restoreSummary(), for the restore of a stack's backup. */
 export function backupRestoreSummary(
   name: string,
-  { backup, stoppedServices, runningServices }: RestoreStackResponse,
+  { backup, mapping, stoppedServices, runningServices }: RestoreStackResponse,
   plan: CheckpointPlan,
   nowMs: number,
 ): RestoreSummary {
@@ -144,6 +162,7 @@ export function backupRestoreSummary(
   const lacking = plan.uncovered.filter(isLacking).map(each => each.name)
   const stack = shellQuote(name)
   const notes = [
+    ...(mapping ? mappingNotes(name, mapping) : []),
     lacking.length > 0 &&
       `Not in this backup: ${lacking.join(', ')}. That data stays as it is now, and may not match the restored data.`,
     `Not restored: ${uncoveredText(plan.uncovered.filter(each => !isLacking(each)))}.`,
@@ -155,11 +174,31 @@ export function backupRestoreSummary(
       ? 'The replaced data is deleted, unless the tasks fail with the restored data.'
       : 'The replaced data is set aside until you remove it.',
   ]
+  const restores = `This restores the data of backup ${backup?.id.slice(0, 8)}`
+  const common = { notes: notes.filter(each => each !== false) }
+  if (!mapping) return { ...common, restores: `${restores}.`, ...discardedWrites(plan, nowMs) }
+  const { source, origins } = mapping
   return {
-    restores: `This restores the data of backup ${backup?.id.slice(0, 8)}.`,
-    ...discardedWrites(plan, nowMs),
-    notes: notes.filter(each => each !== false),
+    ...common,
+    restores: `${restores} of ${source}, from ${pastTime(plan.takenAtMs, nowMs)}, into ${name}.`,
+    discards: `It replaces this data of ${name}:`,
+    discarded: plan.covered.map(
+      each => `${each.name} on ${each.nodeName}, with ${origins[each.volume]} of ${source}`,
+    ),
   }
+}
+
+function mappingNotes(
+  name: string,
+  { source, unmatched, isSealed }: RestoreMapping,
+): readonly (string | false)[] {
+  return [
+    `${name} keeps its code and configuration, and ${source} is not changed.`,
+    !isSealed &&
+      `${name} is not sealed. It will run on the data of ${source}, including its database passwords and queued work, such as unsent mail.`,
+    unmatched.length > 0 &&
+      `No counterpart in ${name}: ${unmatched.join(', ')}. That data is not restored.`,
+  ]
 }
 
 export function restoreSummary(name: string, plan: CheckpointPlan, nowMs: number): RestoreSummary {

@@ -1,6 +1,6 @@
 // Recognizes the output of encryption tools, so that it is not mistaken for a password or setting.
 import { sopsFormatOf } from './sops.ts'
-import { utf16Of } from './text-file.ts'
+import { decodeFile } from './text-file.ts'
 
 type Signatures = readonly (readonly [RegExp, tool: string])[]
 
@@ -87,5 +87,5 @@ function toolOf(signatures: Signatures, text: string): string | undefined {
 
 /** Accepts invalid UTF-8, because all signatures are ASCII. */
 function withoutComments(bytes: Uint8Array): string {
-  return new TextDecoder(utf16Of(bytes)).decode(bytes).replaceAll(/^[ \t]*#.*/gm, '')
+  return decodeFile(bytes).replaceAll(/^[ \t]*#.*/gm, '')
 }

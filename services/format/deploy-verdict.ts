@@ -1,6 +1,6 @@
 // The sentences that report how a deploy has ended, in the CLI and the console.
 import { type DeployOutcome, DeployState, type Revision } from '../../proto/index.ts'
-import { isFailure, isProvisional, isUndecided, outcomeLines } from '../model/deploy-outcome.ts'
+import { isFailure, isProvisional, isUndecided, outcomeLines } from '../release/deploy-outcome.ts'
 
 /** Each follows the name of the stack. */
 export const STACK_STATES = {

@@ -1,8 +1,9 @@
 // Masks values that the user may read, so that they are not on screen or in a CI log by accident.
-// The fields are those that the managers hide from other users (services/fields/hidden-values.ts).
+// The fields are those that the managers hide from other users
+// (services/permissions/hidden-values.ts).
 import type { DeployStackResponse, StackStep } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { HIDDEN } from '../fields/field.ts'
+import { HIDDEN } from '../permissions/field.ts'
 
 export const MASK = '••••••••'
 

@@ -2,10 +2,13 @@
 import {
   type DataLocation,
   type DeployStackResponse,
+  type ServiceEffects,
   StackChange,
   type StackStep,
   type StepMark,
+  ServiceEffectsGap as Gap,
 } from '../../proto/index.ts'
+import { HOLD_LIMIT_MS } from '../routes/route-hold.ts'
 import { namesText, pluralize } from './counted.ts'
 
 // The names of the enum values in numeric order, as JSON output has them.
@@ -63,7 +66,7 @@ export function stepSummary(step: StackStep): string {
     case StackChange.NEW_VERSION:
       return `new content as ${step.versionName}`
     case StackChange.LEFT_OVER:
-      return 'no longer in the compose file; use --prune to remove it'
+      return `${leftOverReason(step)}; use --prune to remove it`
     case StackChange.KEEP:
       if (step.kind !== 'service') return ''
       return step.replacesTasks ? 'same settings; tasks will be replaced' : 'unchanged'
@@ -76,37 +79,65 @@ export function stepSummary(step: StackStep): string {
   }
 }
 
-/**
- * Says what happens to a service, and where its data is. A 0.5 leader reports no effects.
- * @param hasCheckpoint whether the deploy takes a checkpoint
- * @param restoresData whether the step is part of a rollback with data
- */
-export function effectLines(
-  { effects }: StackStep,
-  hasCheckpoint = false,
-  restoresData = false,
-): readonly string[] {
+export function leftOverReason({ kind, isInactive }: StackStep): string {
+  if (!isInactive) return 'no longer in the compose file'
+  return kind === 'service' ? 'its profile is not active' : 'no active service uses it'
+}
+
+/** What the wording of a step needs to know about its plan. */
+export interface PlanContext {
+  /** The command that undoes the deploy with its data, if it takes a checkpoint. */
+  readonly dataRollback?: string | undefined
+  /** Whether the plan is that of a rollback with data. */
+  readonly restoresData?: boolean
+}
+
+/** Says what happens to a service, and where its data is. */
+export function effectLines({ effects }: StackStep, plan: PlanContext): readonly string[] {
   if (!effects) return []
-  const { orderReason, interrupts, onFailure, updatedTag, data } = effects
+  return [
+    orderText(effects, plan),
+    heldText(effects),
+    effects.data.length > 0 ? `data: ${effects.data.map(locationText).join('; ')}` : '',
+    updatedTagText(effects),
+  ].filter(Boolean)
+}
+
+export function holdsRequests({ interrupts, gap }: ServiceEffects): boolean {
+  return !interrupts && gap === Gap.HELD
+}
+
+export function heldText(effects: ServiceEffects): string {
+  return holdsRequests(effects)
+    ? `requests are held until the new task is ready, and fail only after waiting ${HOLD_LIMIT_MS / 1_000} s`
+    : ''
+}
+
+export function updatedTagText({ updatedTag }: ServiceEffects): string {
+  return updatedTag && `${updatedTag} now resolves to a newer image`
+}
+
+/** Says in which order the tasks are replaced, and what happens after a failure. */
+export function orderText(
+  effects: ServiceEffects,
+  { dataRollback, restoresData }: PlanContext,
+): string {
+  if (effects.awaitsTrigger) return 'does not run until it is triggered'
+  const { orderReason, interrupts, gap, onFailure } = effects
   const order = ORDER_NAMES[effects.order]
   const isUpdate = order === 'start-first' || order === 'stop-first' || order === 'by-member'
   const failure = FAILURE_NAMES[onFailure]
   const isDueToData = failure === 'data-may-be-migrated' || failure === 'migration-runs'
   const parts = [
     orderReason === '' ? ORDERS[order] : `${ORDERS[order]}, because ${orderReason}`,
-    isUpdate && !interrupts ? 'no interruption' : '',
+    isUpdate && !interrupts && !gap ? 'no interruption' : '',
+    !interrupts && gap === Gap.UNNOTICED ? 'no known clients' : '',
     restoresData && failure === 'no-working-revision'
       ? 'no automatic rollback once the data is restored'
       : FAILURES[failure],
-    hasCheckpoint && isDueToData
-      ? 'to roll back with data, run: skein stack rollback --with-data STACK'
-      : '',
+    dataRollback && isDueToData ? `to roll back with data, run: ${dataRollback}` : '',
   ]
-  return [
-    parts.filter(Boolean).join('; '),
-    data.length > 0 ? `data: ${data.map(locationText).join('; ')}` : '',
-    updatedTag && `${updatedTag} now resolves to a newer image`,
-  ].filter(Boolean)
+  return parts.filter(Boolean).join('; ')
 }
 
 export function markText({ kind, text }: StepMark): string {

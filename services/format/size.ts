@@ -5,13 +5,19 @@ const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB', 'EB', 'ZB', 'YB']
  * `1.234MB` (go-units HumanSize).
  */
 export function humanSize(bytes: number): string {
-  let value = bytes
-  let unit = 0
-  while (value >= 1000 && unit < UNITS.length - 1) {
-    value /= 1000
-    unit++
-  }
-  return `${fourDigits(value)}${UNITS[unit] ?? ''}`
+  const { value, unit } = scaledSize(bytes, 1_000, UNITS)
+  return `${fourDigits(value)}${unit}`
+}
+
+/** Expresses a size in the largest unit that it reaches. Each unit is `step` times the last. */
+export function scaledSize(
+  bytes: number,
+  step: number,
+  units: readonly string[],
+): { readonly value: number; readonly unit: string } {
+  let [value, at] = [bytes, 0]
+  for (; value >= step && at < units.length - 1; at++) value /= step
+  return { value, unit: units[at] ?? '' }
 }
 
 /** Formats a number like Go's `%.4g`. */

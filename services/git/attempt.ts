@@ -31,7 +31,7 @@ export interface AttemptInput {
   /** Used only for interpolation and env files. */
   readonly variables: Readonly<Record<string, string>>
   readonly unfetched: readonly UnfetchedContent[]
-  /** The images of earlier builds, by the digest of their inputs. */
+  /** The images of the last command's builds, as `ID CONTENT`, by the digest of their inputs. */
   readonly builds: Readonly<Record<string, string>>
 }
 

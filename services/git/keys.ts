@@ -27,7 +27,7 @@ export function nonTokenKind(value: string): string | undefined {
   return tool === undefined ? kind : `encrypted with ${tool}`
 }
 
-/** Returns what may be sent to the Git server. Version 0.4 could store a key as the token. */
+/** Returns what may be sent to the Git server. A key that is stored as the token is withheld. */
 export function loginOf(secrets: GitSecrets | null): Pick<GitSecrets, 'token' | 'username'> {
   const sendable = (value = ''): string => (nonTokenKind(value) === undefined ? value : '')
   return { token: sendable(secrets?.token), username: sendable(secrets?.username) }

@@ -4,10 +4,9 @@ import {
   type GitLinkStatus,
   GitState,
   type LinkGitResponse,
-  WaitReason,
 } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
-import { waitOf, waitText } from '../model/wait.ts'
+import { waitText } from '../wait/wait.ts'
 import { queueWait } from './waits.ts'
 
 export const GIT_STATES = {
@@ -93,12 +92,7 @@ function skipReason(status: GitLinkStatus): string {
 function syncAdvice(status: GitLinkStatus, nowMs: number | undefined): string {
   const { attempt, head = '' } = status.link ?? {}
   const sync = `run: skein git sync ${linkedStack(status)}`
-  if (status.migrating) {
-    // A 0.5 manager sends only the service's name.
-    const facts = { subject: status.migrating, service: linkedStack(status) }
-    const wait = status.wait ?? waitOf(WaitReason.WAIT_GIT_MIGRATION, facts)
-    return `the next deploy is ${waitText(wait, nowMs)}`
-  }
+  if (status.migrating && status.wait) return `the next deploy is ${waitText(status.wait, nowMs)}`
   const queued = queueWait(status)
   if (queued) return `commit ${shortCommit(head)} is ${waitText(queued, nowMs)}`
   if (attempt?.state === GitState.GIT_SUCCEEDED && ![attempt.commit, ''].includes(status.commit))

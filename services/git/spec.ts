@@ -1,8 +1,8 @@
 // Defaults and validation of a Git link's settings.
 import type { GitLinkSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { checkObjectName } from '../model/names.ts'
-import { specName } from '../model/object-names.ts'
+import { checkObjectName } from '../kinds/names.ts'
+import { specName } from '../kinds/object-names.ts'
 import { linkRoleName } from './role.ts'
 import { parseGitUrl, splitHttpsUser } from './url.ts'
 

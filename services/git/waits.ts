@@ -6,8 +6,8 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { nameOf } from '../model/object-names.ts'
-import { waitOf } from '../model/wait.ts'
+import { nameOf } from '../kinds/object-names.ts'
+import { waitOf } from '../wait/wait.ts'
 
 /** Returns why the link's attempt repeats its command. */
 export function retryWait(link: GitLink): Wait | undefined {

@@ -64,6 +64,7 @@ export const RESOURCE_EXAMPLES: ExampleTable = {
   'volume prune': [['Remove all unused volumes, including named volumes', '--all']],
   'route logs': [
     ["Follow a site's server errors", '--status 5xx --follow shop.example.com'],
+    ['Show the slow requests of the last hour', '--slow --since 1h'],
     ["Show one client's requests of the last hour", '--since 1h --grep 203.0.113.7'],
   ],
   'route ls': [

@@ -5,6 +5,7 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   deploy: [
     ['Deploy the Compose file in the current directory', ''],
     ['Preview the changes to the shop stack', '--name shop --dry-run compose.yaml'],
+    ['Release the images that the staging stack runs', '--name shop --images-from staging'],
   ],
   ps: [
     ['List the active tasks in the cluster', ''],
@@ -122,9 +123,17 @@ export const WORKLOAD_EXAMPLES: ExampleTable = {
   'stack backups': [['List the backups of the shop stack', 'shop']],
   'stack restore': [
     ["Restore the shop stack's data as it was two hours ago", '--at 2h shop'],
+    ["Refresh the staging stack with the shop's latest backup", 'shop --into staging'],
     [
       'Restore it in a new cluster, after a deploy',
       '--from s3://backups/shop --secret backups shop',
+    ],
+  ],
+  'stack clone': [
+    ["Start a sealed copy of the shop stack on today's data", 'shop trial'],
+    [
+      "Look at yesterday's data, without the mail service",
+      '--at 24h --without mail shop yesterday',
     ],
   ],
   'stack stop': [['Stop the shop stack until it is needed again', 'shop']],

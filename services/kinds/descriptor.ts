@@ -1,7 +1,7 @@
 import type { Codec } from '../../proto/codec.ts'
 import type { RowKind } from '../../proto/console.ts'
 import type { StoreSnapshot, WatchEvent } from '../../proto/index.ts'
-import type { FieldPolicy } from '../fields/field.ts'
+import type { FieldPolicy } from '../permissions/field.ts'
 import type { ObjectKind, StoreTables } from './tables.ts'
 
 /**

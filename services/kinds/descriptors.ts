@@ -1,11 +1,11 @@
 // One descriptor for each kind of stored object (docs/contributing/add-an-object.md).
 import { codec } from '../../proto/codec.ts'
 import { type Node, type StackSource, v1 } from '../../proto/index.ts'
-import { ALERT_CHANNEL } from '../fields/alerts.ts'
-import { GIT_LINK } from '../fields/git.ts'
-import { SITE_CERTIFICATE } from '../fields/certificates.ts'
-import * as FIELDS from '../fields/objects.ts'
-import { nameOf } from '../model/object-names.ts'
+import { ALERT_CHANNEL } from '../permissions/alerts.ts'
+import { GIT_LINK } from '../permissions/git.ts'
+import { SITE_CERTIFICATE } from '../permissions/certificates.ts'
+import * as FIELDS from '../permissions/objects.ts'
+import { nameOf } from './object-names.ts'
 import type { KindDescriptor } from './descriptor.ts'
 import type { ObjectKind } from './tables.ts'
 

@@ -1,4 +1,4 @@
-import { hidden, redacted } from '../fields/field.ts'
+import { hidden, redacted } from '../permissions/field.ts'
 import { DESCRIPTORS } from './descriptors.ts'
 import type { ObjectKind, StoreTables } from './tables.ts'
 

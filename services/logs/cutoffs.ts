@@ -1,5 +1,5 @@
 import type { LogCutoff } from '../../proto/index.ts'
-import { matches } from '../model/permissions.ts'
+import { matches } from '../permissions/permissions.ts'
 
 /** The number of stacks whose latest purge is stored. */
 export const MAX_PURGES = 1_000

@@ -1,7 +1,5 @@
 // Selects log lines. There are no regular expressions, because a search runs on the same thread as
 // a manager's Raft node.
-import type { LogsMessage } from '../../proto/index.ts'
-import { StatusError } from '../../runtime/errors.ts'
 
 export interface LineSearch {
   /** The text to find, in lower case. */
@@ -38,13 +36,4 @@ export async function* lastMatches<T extends { readonly data: Uint8Array }>(
   }
   yield* ring.slice(count % tail)
   yield* ring.slice(0, count % tail)
-}
-
-/** @throws StatusError Unimplemented if a manager of the previous release ignored the search text */
-export function requireFiltered(text: string, { entries, filtered }: LogsMessage): void {
-  if (text === '' || entries.length === 0 || filtered) return
-  throw new StatusError(
-    'Unimplemented',
-    'cannot search logs through a manager that runs the previous release; upgrade all managers first',
-  )
 }

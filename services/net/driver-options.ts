@@ -1,6 +1,6 @@
 // Defines how a cluster network treats each option of Docker's bridge and overlay drivers.
 // @see https://docs.docker.com/engine/network/drivers/bridge/#options
-import type { IgnoredCategory } from '../model/ignored-setting.ts'
+import type { IgnoredCategory } from '../service/ignored-setting.ts'
 import { tryIpToNumber } from './ip.ts'
 
 const NETWORK = 'com.docker.network.'

@@ -7,8 +7,8 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { namesText } from '../format/counted.ts'
-import { sortedNodeNames } from '../model/broken-paths.ts'
-import { waitOf } from '../model/wait.ts'
+import { sortedNodeNames } from './broken-paths.ts'
+import { waitOf } from '../wait/wait.ts'
 
 /** Whether the network's encryption has begun, and is not in effect on every node yet. */
 export function isEncrypting({ encryption }: Network): boolean {

@@ -1,7 +1,7 @@
 // While the ingress network is being renumbered, a cluster has two: the current one and a retiring
 // one. Routes and published ports use the tasks on both.
 import type { NetworkTable, Task } from '../../proto/index.ts'
-import { isTerminal, observedState } from '../model/task.ts'
+import { isTerminal, observedState } from '../task/task.ts'
 
 /** Returns the tasks that hold an address on a network. */
 export function tasksOnNetwork(tasks: readonly Task[], networkId: string): readonly Task[] {

@@ -3,7 +3,7 @@
 import type { Network, Node, NodeDescription } from '../../proto/index.ts'
 import { addTo } from '../../runtime/collections.ts'
 import { pluralize } from '../format/counted.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
 import { isSubnetOf } from './ranges.ts'
 import { subnetsOf } from './subnets.ts'
 

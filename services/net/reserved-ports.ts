@@ -9,7 +9,7 @@ import {
   PublishMode,
   type Task,
 } from '../../proto/index.ts'
-import { portKey, PortSet } from '../model/port.ts'
+import { portKey, PortSet } from './port.ts'
 import { tryIpToNumber } from './ip.ts'
 
 /**

@@ -1,4 +1,4 @@
-import type { IpamConfig, Network } from '../../proto/index.ts'
+import type { ClusterSpec, IpamConfig, Network } from '../../proto/index.ts'
 import { contains, parseCidr, tryIpToNumber } from './ip.ts'
 import { containsIpv6, isIpv6Text, parseIpv6Cidr, tryIpv6ToNumber } from './ipv6.ts'
 
@@ -7,6 +7,13 @@ import { containsIpv6, isIpv6Text, parseIpv6Cidr, tryIpv6ToNumber } from './ipv6
  * override it.
  */
 export const DEFAULT_SUBNET_SIZE = 20
+
+const DEFAULT_POOLS: readonly string[] = ['10.0.0.0/8']
+
+/** Returns the pools from which subnets are allocated. An empty list selects Docker's default. */
+export function addressPoolsOf(spec: ClusterSpec | null | undefined): readonly string[] {
+  return spec?.defaultAddressPools.length ? spec.defaultAddressPools : DEFAULT_POOLS
+}
 
 /** Maximum number of subnets per network. */
 export const SUBNETS_MAX = 16

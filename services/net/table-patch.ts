@@ -93,6 +93,7 @@ function hasSameService(a: EndpointEntry, b: EndpointEntry): boolean {
     a.weight === b.weight &&
     a.project === b.project &&
     a.namedNetworks === b.namedNetworks &&
+    a.internal === b.internal &&
     equal(a.aliases, b.aliases) &&
     equal(a.nameservers, b.nameservers) &&
     equal(a.links, b.links) &&

@@ -1,6 +1,6 @@
 import type { IpamConfig, Network, Service, StandaloneContainer, Task } from '../../proto/index.ts'
-import { memberAddresses } from '../model/identity.ts'
-import { isTerminal, observedState } from '../model/task.ts'
+import { memberAddresses } from '../task/identity.ts'
+import { isTerminal, observedState } from '../task/task.ts'
 import { parseCidr, tryIpToNumber } from './ip.ts'
 import { subnetsOf } from './subnets.ts'
 

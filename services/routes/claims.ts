@@ -1,6 +1,6 @@
 // What a workload holds because of its routes.
 import type { RouteSecret, Service, WebRoute } from '../../proto/index.ts'
-import { isRolloutHeld } from '../model/rollout.ts'
+import { isRolloutHeld } from '../release/rollout.ts'
 import { outgoingRoutes } from './working.ts'
 import { taskRoutes } from './moving.ts'
 

@@ -1,4 +1,4 @@
-import { OBJECT_NAME_MAX } from '../model/names.ts'
+import { OBJECT_NAME_MAX } from '../kinds/names.ts'
 
 const SUFFIX = '-run'
 

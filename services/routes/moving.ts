@@ -7,9 +7,7 @@ export function taskRoutes(service: Service): readonly WebRoute[] {
   const { spec, movingRoutes } = service
   const own = spec?.routes ?? []
   if (movingRoutes.length === 0) return own
-  // Release 0.5 kept the record after the service had left the route's port.
-  const served = movingRoutes.filter(({ lastVersion, handedOver }) => !(lastVersion && handedOver))
-  return own.concat(served.flatMap(it => it.route ?? []))
+  return own.concat(movingRoutes.flatMap(it => it.route ?? []))
 }
 
 /** Whether a task of the service's spec has the port of a route that has moved away since. */

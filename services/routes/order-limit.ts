@@ -1,6 +1,6 @@
 // The limit on ACME orders, and the wait of a name that exceeds it.
 import { type SiteCertificate, type Wait, WaitReason } from '../../proto/index.ts'
-import { waitCause, waitOf } from '../model/wait.ts'
+import { waitCause, waitOf } from '../wait/wait.ts'
 
 /** Let's Encrypt allows an account 300 orders in three hours. The rest is a margin for delays. */
 export const ORDER_LIMIT = { most: 280, periodMs: 3 * 3_600_000 } as const
@@ -10,7 +10,7 @@ function orderWait(subject: string): Wait {
   return waitOf(WaitReason.WAIT_CERTIFICATE_ORDER, { subject, detail })
 }
 
-/** The wait is stored as the certificate's error, where earlier releases show it too. */
+/** The wait is stored as the certificate's error, which every client shows. */
 export function withOrderWait(certificate: SiteCertificate): SiteCertificate {
   return { ...certificate, error: waitCause(orderWait(certificate.id)) }
 }

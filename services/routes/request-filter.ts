@@ -1,9 +1,9 @@
-// Selects the requests of the access log by address and status.
+// Selects the requests of the access log by address, status and duration.
 import type { ReadAccessLogRequest } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { isHostPattern, matchingHosts } from './hosts.ts'
 import { parseAddress } from './lookup.ts'
-import type { LoggedRequest } from './requests.ts'
+import { isSlowRequest, type LoggedRequest } from './requests.ts'
 
 const MAX_STATUSES = 100
 
@@ -14,13 +14,13 @@ export interface RequestFilter {
 }
 
 /** @throws StatusError InvalidArgument if the address or a status is invalid */
-export function requestFilter({
-  address,
-  routeId,
-  statuses,
-}: Pick<ReadAccessLogRequest, 'address' | 'routeId' | 'statuses'>): RequestFilter {
+export function requestFilter(
+  selection: Pick<ReadAccessLogRequest, 'address' | 'routeId' | 'statuses' | 'slow'>,
+): RequestFilter {
+  const { address, routeId, statuses, slow } = selection
   // The ID of a route may end with the kind of its match, such as " (exact)".
-  if (/ \(\w+\)$/.test(address)) return requestFilter({ address: '', routeId: address, statuses })
+  if (/ \(\w+\)$/.test(address))
+    return requestFilter({ ...selection, address: '', routeId: address })
   const prefixes = statusPrefixes(statuses)
   const { host = '', path = '/' } = address === '' ? {} : parseAddress(address)
   const directory = path.replace(/\/?$/, '/')
@@ -30,6 +30,7 @@ export function requestFilter({
   return {
     mayHave: id => (routeId === '' || id === routeId) && mayServe(id),
     accepts: request =>
+      (!slow || isSlowRequest(request)) &&
       (prefixes.length === 0 || prefixes.some(each => `${request.status}`.startsWith(each))) &&
       (host === '' || request.host === host || matchingHosts(request.host).includes(host)) &&
       (directory === '/' || `${request.path}/`.startsWith(directory)),

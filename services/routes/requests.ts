@@ -19,6 +19,13 @@ export interface LoggedRequest {
   readonly routeId: string
 }
 
+export const SLOW_REQUEST_MS = 1_000
+
+/** A WebSocket is logged when it closes, so its duration is that of the whole connection. */
+export function isSlowRequest({ status, durationMs }: LoggedRequest): boolean {
+  return durationMs >= SLOW_REQUEST_MS && status !== 101
+}
+
 export function timeUsOf({ timeMs, timeSubNs }: Timed): number {
   return timeMs * 1_000 + Math.floor(timeSubNs / 1_000)
 }

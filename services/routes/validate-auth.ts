@@ -1,7 +1,7 @@
 // Validates the basic auth and forward auth settings of a route.
 import type { BasicAuth, ForwardAuth, WebRoute } from '../../proto/index.ts'
-import { HIDDEN } from '../fields/field.ts'
-import { isObjectName } from '../model/names.ts'
+import { HIDDEN } from '../permissions/field.ts'
+import { isObjectName } from '../kinds/names.ts'
 import type { FailValidation } from '../spec/check.ts'
 import { LIMITS } from '../spec/limits.ts'
 import { checkCount, checkHeaderName, checkPort } from './validate-values.ts'

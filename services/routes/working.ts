@@ -1,9 +1,9 @@
 // Combines the routes of a service's newest revision with those of its working revision.
 // @see docs/design/handover.md
 import type { Service, WebRoute } from '../../proto/index.ts'
-import { isRolloutHeld } from '../model/rollout.ts'
-import { hasSameTasks } from '../model/same-tasks.ts'
-import { outgoingSpec } from '../model/working-revision.ts'
+import { isRolloutHeld } from '../release/rollout.ts'
+import { hasSameTasks } from '../release/same-tasks.ts'
+import { outgoingSpec } from '../release/working-revision.ts'
 import { matchingHosts } from './hosts.ts'
 import { routeId } from './identity.ts'
 import { bestMatch } from './lookup.ts'

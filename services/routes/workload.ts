@@ -1,10 +1,10 @@
 // Which workloads can have routes.
 import type { ServiceSpec, WebRoute } from '../../proto/index.ts'
-import { serviceOfMode } from '../model/joined.ts'
+import { serviceOfMode } from '../service/joined.ts'
 import type { FailValidation } from '../spec/check.ts'
 import { routePortsOf } from './servers.ts'
 import { validateRoutes } from './validate.ts'
-import { isJob } from '../model/service.ts'
+import { isJob } from '../service/service.ts'
 
 export interface RoutableWorkload {
   readonly routes: readonly WebRoute[]

@@ -2,6 +2,7 @@
 import type { Schedule, Service } from '../../proto/index.ts'
 import { parseDurationMs } from '../resource/parse.ts'
 import { parseCron } from './cron.ts'
+import { isManual } from './manual.ts'
 
 type Times = Pick<Schedule, 'cron' | 'timeZone'>
 
@@ -46,7 +47,8 @@ export function checkTimes(schedule: Times): void {
       `"${cron}" must have five fields (minute, hour, day, month, day of week), or six with seconds first`,
     )
   checkTimeZone(schedule.timeZone)
-  if (nextTick(schedule, 0) === undefined) throw new Error(`the schedule "${cron}" would never run`)
+  if (!isManual(schedule) && nextTick(schedule, 0) === undefined)
+    throw new Error(`the schedule "${cron}" would never run`)
 }
 
 function checkTimeZone(timeZone: string): void {
@@ -62,6 +64,7 @@ function checkTimeZone(timeZone: string): void {
  * Infinity if there is none.
  */
 function successor({ cron, timeZone }: Times, originMs: number): (afterMs: number) => number {
+  if (isManual({ cron })) return () => Infinity
   const everyMs = intervalMs(cron)
   if (everyMs === undefined) {
     const parsed = parseCron(cron, timeZone)
@@ -87,7 +90,7 @@ function intervalMs(cron: string): number | undefined {
   return ms
 }
 
-/** Returns the time of the next scheduled run in Unix ms, or undefined if there is no schedule. */
+/** Returns the time of the next scheduled run in Unix ms, or undefined if there is none. */
 export function nextRunMs({ spec, runs, stopped }: Service): number | undefined {
   return spec?.schedule && runs && !stopped ? nextTick(spec.schedule, runs.tickedAtMs) : undefined
 }

@@ -1,7 +1,9 @@
 import { CatchUp, Overlap, type ServiceSpec } from '../../proto/index.ts'
-import { isJob } from '../model/service.ts'
-import { type FailValidation, checkAtLeastZero, within } from '../spec/check.ts'
+import { isJob } from '../service/service.ts'
+import { type FailValidation, within } from '../spec/check.ts'
 import { checkTimes } from './ticks.ts'
+import { checkFields } from '../spec/field-table.ts'
+import { SCHEDULE_FIELDS } from '../spec/service-fields.ts'
 
 const TEXT_MAX = 200
 
@@ -11,11 +13,11 @@ export function validateSchedule(spec: ServiceSpec, fail: FailValidation): void 
   if (!schedule) return
   if (!isJob(spec))
     fail('schedule', 'is only supported for jobs; use mode replicated-job or global-job')
-  const { cron, timeZone, overlap, catchUp, deadlineMs } = schedule
+  const { cron, timeZone, overlap, catchUp } = schedule
   if (cron.length + timeZone.length > TEXT_MAX)
     fail('schedule', `must not exceed ${TEXT_MAX} characters`)
   within(fail, 'schedule', () => checkTimes(schedule))
   if (Overlap[overlap] === undefined) fail('schedule.overlap', `unknown value ${overlap}`)
   if (CatchUp[catchUp] === undefined) fail('schedule.catchUp', `unknown value ${catchUp}`)
-  checkAtLeastZero(deadlineMs, 'schedule.deadlineMs', fail)
+  checkFields(SCHEDULE_FIELDS, schedule, 'schedule.', fail)
 }

@@ -1,13 +1,20 @@
 // Writes the changes of a spec for a plan, in which no value appears as JSON.
 import { isObject } from '../../runtime/json.ts'
 import { isEmpty } from '../docker/json.ts'
-import { variableName } from '../fields/hidden-values.ts'
+import { variableName } from '../permissions/hidden-values.ts'
 import { humanSize } from '../format/size.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { describeChange, type SpecChange } from './diff.ts'
 
 /** Fields that follow from others, or that Skein sets for itself. */
-const DERIVED = new Set(['configId', 'secretId', 'volumeLabels', 'defaultOrder', 'orderSet'])
+const DERIVED = new Set([
+  'configId',
+  'secretId',
+  'volumeLabels',
+  'defaultOrder',
+  'orderSet',
+  'sharesData',
+])
 const NETWORK_PATH = /^task\.networks(?:\[\d+\])?\.target$/
 
 type NetworkNames = (id: string) => string

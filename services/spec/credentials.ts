@@ -23,8 +23,8 @@ export function withRegistryAuth(spec: ServiceSpec, registryAuth: string): Servi
 /**
  * Returns the X-Registry-Auth header for pulling or querying the container's image. Returns '' if
  * there are no credentials, or if their `serveraddress` refers to a different registry. This is
- * checked because engines with the classic image store ignore `serveraddress`, and earlier releases
- * stored specs with mismatched credentials.
+ * checked because engines with the classic image store ignore `serveraddress`, and a stored spec
+ * may have mismatched credentials.
  */
 export function credentialsOf(container: ContainerSpec | null | undefined): string {
   const auth = container?.pull?.registryAuth ?? ''

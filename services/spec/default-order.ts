@@ -6,9 +6,11 @@ import {
   type UpdateConfig,
   UpdateOrder,
 } from '../../proto/index.ts'
-import { exclusiveReason } from '../model/overlap.ts'
-import { maxReplicas } from '../model/service.ts'
+import { equal } from '../../runtime/equal.ts'
+import { exclusiveUpdateReason } from '../task/overlap.ts'
+import { maxReplicas } from '../service/service.ts'
 import { defaultUpdate } from './defaults.ts'
+import { sharesAllMounts, withSharesData } from '../data/shared-data.ts'
 
 const { START_FIRST, STOP_FIRST } = UpdateOrder
 
@@ -46,6 +48,16 @@ export function isExplicitStartFirst(config: UpdateConfig | null): boolean {
   return config?.order === START_FIRST && !hasDefaultOrder(config)
 }
 
+/** Whether the spec says that two versions may use its data at once. */
+export function declaresSharedData(spec: ServiceSpec): boolean {
+  return isExplicitStartFirst(spec.update) && sharesAllMounts(spec.task)
+}
+
+/** Like exclusiveUpdateReason(), for a spec that the managers have not accepted yet. */
+export function declaredExclusiveReason(spec: ServiceSpec): string {
+  return exclusiveUpdateReason(withSharesData(spec, declaresSharedData(spec) || undefined))
+}
+
 /** Adds the update configs that a request omits, and leaves their orders to the manager. */
 export function withUpdateConfigs<T extends ServiceSpec | ServiceSpecInit>(spec: T): T {
   if (spec.replicatedJob || spec.globalJob) return spec
@@ -67,7 +79,7 @@ export function hasKeptOrder(spec: ServiceSpec): boolean {
 /** Unlike a drain, an update can put both tasks on one node, where they would share devices. */
 function mayOverlap(spec: ServiceSpec): boolean {
   const { devices = [], deviceRequests = [] } = spec.task?.container ?? {}
-  return devices.length + deviceRequests.length === 0 && exclusiveReason(spec) === ''
+  return devices.length + deviceRequests.length === 0 && declaredExclusiveReason(spec) === ''
 }
 
 /**
@@ -89,14 +101,29 @@ export function withChosenOrders(spec: ServiceSpec, stored: ServiceSpec | null):
     const order = isAllowed ? START_FIRST : STOP_FIRST
     return { ...given, order, defaultOrder: order }
   }
-  const isSafe = mayOverlap(spec)
-  const update = choose('update', isSafe)
-  // If updates must not overlap two versions, rollbacks must not either.
-  const rollback = choose('rollback', isSafe && update?.order === START_FIRST)
+  const update = choose('update', mayOverlap(spec))
+  // A rollback without an order of its own overlaps two versions only if an update does.
+  const rollback =
+    spec.rollback && hasDefaultOrder(spec.rollback) && update?.order === START_FIRST
+      ? { ...spec.rollback, order: START_FIRST, defaultOrder: START_FIRST }
+      : choose('rollback', false)
   if (!rollback?.orderSet) return { ...spec, update, rollback }
   // Drains follow only the update config, so the mark would be a change without any effect.
   const { orderSet: _orderSet, ...unmarked } = rollback
   return { ...spec, update, rollback: unmarked }
+}
+
+/**
+ * Keeps a stored stop-first order for rollbacks if the default order would be the only change, so
+ * that deploying an unchanged file changes nothing.
+ * @param spec has its chosen orders and its pinned images
+ */
+export function withKeptRollbackOrder(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
+  const before = stored?.rollback
+  if (before?.order !== STOP_FIRST || spec.rollback?.defaultOrder !== START_FIRST) return spec
+  const following = { ...before, order: START_FIRST, defaultOrder: START_FIRST }
+  const kept = { ...spec, rollback: before }
+  return equal(spec.rollback, following) && equal(kept, stored) ? kept : spec
 }
 
 /** Suggests start-first for a service that is stop-first only because it already exists. */

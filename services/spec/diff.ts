@@ -1,17 +1,17 @@
 import type { ServiceSpec, TaskSpec } from '../../proto/index.ts'
-import { variableName } from '../fields/hidden-values.ts'
-import { HIDDEN, hidden, redacted } from '../fields/field.ts'
-import { SERVICE_SPEC } from '../fields/specs.ts'
-import { withoutCompletion } from '../model/completion.ts'
-import { withoutLiveFiles } from '../model/live-files.ts'
+import { variableName } from '../permissions/hidden-values.ts'
+import { HIDDEN, hidden, redacted } from '../permissions/field.ts'
+import { SERVICE_SPEC } from '../permissions/specs.ts'
+import { withoutCompletion } from '../task/completion.ts'
+import { withoutLiveFiles } from '../project/live-files.ts'
 import { equal } from '../../runtime/equal.ts'
 import { withEnumNames } from './enum-fields.ts'
-import { withoutBindVolumes, withPlainBinds } from '../model/bound-volume.ts'
+import { withoutBindVolumes, withPlainBinds } from '../data/bound-volume.ts'
 import { hasSamePorts } from '../routes/servers.ts'
 import { routeId } from '../routes/identity.ts'
 import { isObject } from '../../runtime/json.ts'
 import { omitEmpty } from '../docker/json.ts'
-import { changesMode } from '../model/service.ts'
+import { changesMode } from '../service/service.ts'
 
 /**
  * A field that differs between two specs. `before` or `after` is undefined if that spec does not
@@ -40,9 +40,14 @@ export function diffSpecs(
   const [had, has] = [from, to].map(spec => withKeyedRoutes(shown(SERVICE_SPEC, spec)))
   const specs: Pair = [withKeyedRoutes(from), withKeyedRoutes(to)]
   const changes = changesAt('', specs, [had, has], variables === 'by-name')
-  // That the user has set an order is not a second change if the order itself differs.
-  const changesOrder = changes.some(({ path }) => path === 'update.order')
-  return changes.filter(({ path }) => !changesOrder || path !== 'update.orderSet')
+  // Who has chosen an order is not a second change if the order itself differs.
+  const isChanged = (field: string): boolean => changes.some(({ path }) => path === field)
+  const derived = [
+    'update.sharesData',
+    ...(isChanged('update.order') ? ['update.orderSet'] : []),
+    ...(isChanged('rollback.order') ? ['rollback.defaultOrder'] : []),
+  ]
+  return changes.filter(({ path }) => !derived.includes(path))
 }
 
 /** Formats a change for display, e.g. `task.container.image: nginx:1 → nginx:2`. */

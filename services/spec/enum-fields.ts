@@ -10,7 +10,7 @@ import {
   UPDATE_ORDERS,
 } from '../docker/swarm/enum-names.ts'
 import { CLIENT_IPS, PROTOCOLS } from '../format/ports.ts'
-import { MOUNT_TYPES } from '../model/enum-names.ts'
+import { MOUNT_TYPES } from '../kinds/enum-names.ts'
 import { CATCH_UPS, OVERLAPS } from '../schedule/enum-names.ts'
 import { PATH_MATCHES, TLS_MODES } from '../routes/enum-names.ts'
 

@@ -1,5 +1,5 @@
 import type { Revision, ServiceSpec, StackContent, StackPart } from '../../proto/index.ts'
-import { specName } from '../model/object-names.ts'
+import { specName } from '../kinds/object-names.ts'
 import { type SpecChange, describeChange, diffSpecs } from './diff.ts'
 import { summarizeSpecs } from './summary.ts'
 

@@ -1,7 +1,7 @@
 import { type Mount, MountType, PublishMode, type ServiceSpec } from '../../proto/index.ts'
-import { isShareableMount } from '../model/host-path.ts'
-import { joinedService } from '../model/joined.ts'
-import { isAnonymousMount, isScratchTarget } from '../model/kept-volumes.ts'
+import { isShareableMount } from '../data/host-path.ts'
+import { joinedService } from '../service/joined.ts'
+import { isAnonymousMount, isScratchTarget } from '../data/kept-volumes.ts'
 import type { FailValidation } from './check.ts'
 import { LIMITS } from './limits.ts'
 

@@ -1,6 +1,6 @@
 import { type Mount, MountType } from '../../proto/index.ts'
-import { isCopyName } from '../model/checkpoint.ts'
-import { MOUNT_TYPES } from '../model/enum-names.ts'
+import { isCopyName } from '../data/checkpoint.ts'
+import { MOUNT_TYPES } from '../kinds/enum-names.ts'
 import { isTemplate } from '../template/parser.ts'
 import { type FailValidation, checkKeys, checkTemplated } from './check.ts'
 import { isImageReference } from './image.ts'

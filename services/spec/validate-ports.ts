@@ -7,7 +7,7 @@ import {
   PublishMode,
 } from '../../proto/index.ts'
 import { portText } from '../format/ports.ts'
-import { addressesOf, portsConflict, bindsSubnet, PortSet } from '../model/port.ts'
+import { addressesOf, portsConflict, bindsSubnet, PortSet } from '../net/port.ts'
 import type { FailValidation } from './check.ts'
 
 const PORT_MAX = 65535

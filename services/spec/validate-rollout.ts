@@ -1,11 +1,11 @@
 import { DependencyCondition, type RolloutConfig, type ServiceSpec } from '../../proto/index.ts'
 import { isCapability } from '../container/checks.ts'
-import { joinedService } from '../model/joined.ts'
-import { isJob } from '../model/service.ts'
+import { joinedService } from '../service/joined.ts'
+import { isJob } from '../service/service.ts'
 import { checkAtLeastZero, type FailValidation } from './check.ts'
 import { LIMITS } from './limits.ts'
-import { exclusiveReason } from '../model/overlap.ts'
-import { stepsOf } from '../model/pre-start.ts'
+import { declaredExclusiveReason } from './default-order.ts'
+import { stepsOf } from '../release/pre-start.ts'
 import { isImageReference } from './image.ts'
 
 /** Maximum number of services that a service can depend on. */
@@ -99,7 +99,7 @@ function validateCanary(spec: ServiceSpec, { canary }: RolloutConfig, fail: Fail
   checkAtLeastZero(bakeMs, 'rollout.canary.bakeMs', fail)
   if (spec.mode !== 'replicated')
     fail('rollout.canary', 'is only supported for replicated services')
-  const reason = exclusiveReason(spec)
+  const reason = declaredExclusiveReason(spec)
   if (reason !== '')
     fail('rollout.canary', `canary tasks cannot run alongside the existing tasks: ${reason}`)
 }

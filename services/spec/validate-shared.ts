@@ -1,17 +1,18 @@
 // Rejects a `shared` setting that the rest of the spec contradicts.
 import { type Mount, MountType, type ServiceSpec, VolumeLocality } from '../../proto/index.ts'
-import { isGlobal, isJob } from '../model/service.ts'
-import { isRemote } from '../model/volume-driver.ts'
+import { isGlobal, isJob } from '../service/service.ts'
+import { isRemote } from '../data/volume-driver.ts'
 import type { FailValidation } from './check.ts'
 
 export function validateSharedMounts(spec: ServiceSpec, fail: FailValidation): void {
   for (const [i, mount] of (spec.task?.container?.mounts ?? []).entries()) {
-    const problem = mount.volumeShared === undefined ? undefined : conflictOf(spec, mount)
+    const problem = mount.volumeShared === undefined ? undefined : sharingConflict(spec, mount)
     if (problem) fail(`task.container.mounts[${i}].volumeShared`, problem)
   }
 }
 
-function conflictOf(spec: ServiceSpec, mount: Mount): string | undefined {
+/** Returns why the mount cannot have its `shared` setting, if it cannot. */
+export function sharingConflict(spec: ServiceSpec, mount: Mount): string | undefined {
   const { type, source, volumeShared, volumeLocality, volumeDriver, volumeOptions } = mount
   if (source === '' || (type !== MountType.VOLUME && type !== MountType.BIND))
     return 'is only supported for named volumes and host paths'

@@ -1,13 +1,15 @@
 import { PlacementStrategy, type Resources, type TaskSpec } from '../../proto/index.ts'
 import { ErrorCollector } from '../../runtime/error-collector.ts'
 import { parseConstraint } from '../constraint/parse.ts'
-import { isAlias } from '../model/hostname.ts'
+import { isAlias } from '../net/hostname.ts'
 import { ipToNumber } from '../net/ip.ts'
 import { ipv6ToNumber } from '../net/ipv6.ts'
 import { addressFor } from '../template/expand.ts'
 import { isTemplate } from '../template/parser.ts'
-import { type FailValidation, checkAtLeastZero, checkKeys, within } from './check.ts'
+import { type FailValidation, checkKeys, within } from './check.ts'
 import { validateContainer } from './validate-container.ts'
+import { checkFields } from './field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS } from './service-fields.ts'
 
 const NANO_CPUS_MIN = 1_000_000
 const MEMORY_MIN = 4 * 1024 * 1024
@@ -27,10 +29,8 @@ export function validateTask(
   const rejected = new ErrorCollector()
   rejected.run(() => validateContainer(container, `${path}.container`, fail))
   rejected.run(() => validateResources(task, `${path}.resources`, fail))
-  rejected.run(() => {
-    checkAtLeastZero(restart?.delayMs ?? 0, `${path}.restart.delayMs`, fail)
-    checkAtLeastZero(restart?.windowMs ?? 0, `${path}.restart.windowMs`, fail)
-  })
+  rejected.run(() => checkFields(RESTART_FIELDS, restart, `${path}.restart.`, fail))
+  rejected.run(() => checkFields(PLACEMENT_FIELDS, placement, `${path}.placement.`, fail))
   for (const [i, text] of (placement?.constraints ?? []).entries())
     rejected.run(() =>
       within(fail, `${path}.placement.constraints[${i}]`, () => parseConstraint(text)),

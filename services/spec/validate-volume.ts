@@ -1,7 +1,7 @@
 import type { VolumeSpec } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { isCopyName } from '../model/checkpoint.ts'
-import { VOLUME_NAME_MAX } from '../model/names.ts'
+import { isCopyName } from '../data/checkpoint.ts'
+import { VOLUME_NAME_MAX } from '../kinds/names.ts'
 
 /**
  * The options of the engine's `local` volume driver, each mapped to the other options that it

@@ -8,27 +8,19 @@ import {
   type ServiceSpec,
   type StandaloneContainerSpec,
   type TaskSpec,
-  type UpdateConfig,
   UpdateFailureAction,
 } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { ErrorCollector } from '../../runtime/error-collector.ts'
-import { checkBridgeName, checkObjectName, checkPayloadName } from '../model/names.ts'
-import { DRAIN_WAIT_MAX_MS } from '../model/task-shutdown.ts'
-import { specName } from '../model/object-names.ts'
-import { isJob, maxReplicas, desiredReplicas } from '../model/service.ts'
+import { checkBridgeName, checkObjectName, checkPayloadName } from '../kinds/names.ts'
+import { specName } from '../kinds/object-names.ts'
+import { isJob, maxReplicas, desiredReplicas } from '../service/service.ts'
 import { contains, formatCidr, ipToNumber, overlaps, parseCidr, tryIpToNumber } from '../net/ip.ts'
 import { isNodeLocal, LOCAL_DRIVERS } from '../net/local.ts'
 import { SUBNETS_MAX } from '../net/subnets.ts'
 import { validateSchedule } from '../schedule/validate.ts'
 import { checkTemplate, hasStaticAddresses } from '../template/expand.ts'
-import {
-  type FailValidation,
-  checkAtLeastZero,
-  checkBytes,
-  checkKeys,
-  failFor,
-  within,
-} from './check.ts'
+import { type FailValidation, checkBytes, checkKeys, failFor, within } from './check.ts'
 import { isExplicitStartFirst } from './default-order.ts'
 import { containerBytes, type SpecLimit, LIMITS } from './limits.ts'
 import { validateIpv6 } from './validate-ipv6.ts'
@@ -39,13 +31,9 @@ import { validateEnums } from './validate-enums.ts'
 import { validateServiceRoutes } from '../routes/workload.ts'
 import { validateSharedMounts } from './validate-shared.ts'
 import { validateAutoscale } from './validate-autoscale.ts'
-import { PRIORITY_MAX } from '../model/priority.ts'
-import {
-  GROUP_LIMIT_LABEL,
-  GROUP_LIMIT_MAX,
-  groupSettings,
-  NO_GROUP,
-} from '../model/group-settings.ts'
+import { GROUP_LIMIT_LABEL, GROUP_LIMIT_MAX, groupSettings, NO_GROUP } from '../group/settings.ts'
+import { checkFields } from './field-table.ts'
+import { SERVICE_FIELDS, UPDATE_FIELDS } from './service-fields.ts'
 
 // Validation that needs no cluster state. Every error is a StatusError InvalidArgument that
 // identifies the object and the field, e.g. `service web: task.container.mounts[1].target: must be
@@ -73,7 +61,8 @@ export function validateService(spec: ServiceSpec): void {
   rejected.run(() => validateServiceRoutes(spec, fail))
   rejected.throwAny()
   validateAgainstNetworks(spec, fail)
-  validateMotion(spec, fail)
+  checkFields(SERVICE_FIELDS, spec, '', fail)
+  validateRebalance(spec, fail)
   validateRollout(spec, fail)
   validateSharedMounts(spec, fail)
 }
@@ -87,18 +76,13 @@ function validateGroup(spec: ServiceSpec, fail: FailValidation): void {
 }
 
 function validateUpdates(spec: ServiceSpec, fail: FailValidation): void {
-  validateUpdate(spec.update, 'update', fail)
-  validateUpdate(spec.rollback, 'rollback', fail)
+  checkFields(UPDATE_FIELDS, spec.update, 'update.', fail)
+  checkFields(UPDATE_FIELDS, spec.rollback, 'rollback.', fail)
   if (spec.rollback?.failureAction === UpdateFailureAction.FAILURE_ROLLBACK)
     fail('rollback.failureAction', 'a rollback cannot be rolled back; use pause or continue')
 }
 
-function validateMotion(spec: ServiceSpec, fail: FailValidation): void {
-  const waitMs = spec.drainWaitMs ?? 0
-  if (!(waitMs >= 0 && waitMs <= DRAIN_WAIT_MAX_MS))
-    fail('drainWaitMs', `must be between 0 and ${DRAIN_WAIT_MAX_MS}, got ${waitMs}`)
-  if (Math.abs(spec.priority ?? 0) > PRIORITY_MAX)
-    fail('priority', `must be between ${-PRIORITY_MAX} and ${PRIORITY_MAX}, got ${spec.priority}`)
+function validateRebalance(spec: ServiceSpec, fail: FailValidation): void {
   if (spec.rebalance?.auto !== true) return
   if (spec.mode !== 'replicated')
     fail('rebalance.auto', 'is only supported for replicated services')
@@ -120,14 +104,6 @@ function validateMode(spec: ServiceSpec, fail: FailValidation): void {
     fail('task.placement.maxReplicasPerNode', 'is only supported for replicated services')
   if (spec.mode === 'replicatedJob' && spec.replicatedJob.maxConcurrent < 1)
     fail('replicatedJob.maxConcurrent', 'must be at least 1')
-}
-
-function validateUpdate(config: UpdateConfig | null, path: string, fail: FailValidation): void {
-  if (config === null) return
-  checkAtLeastZero(config.delayMs, `${path}.delayMs`, fail)
-  checkAtLeastZero(config.monitorMs, `${path}.monitorMs`, fail)
-  if (!(config.maxFailureRatio >= 0 && config.maxFailureRatio <= 1))
-    fail(`${path}.maxFailureRatio`, `must be between 0 and 1, got ${config.maxFailureRatio}`)
 }
 
 /** Checks that ports and static IP addresses are consistent with the rest of the spec. */
@@ -298,7 +274,7 @@ function validatePayload(
   if (templating !== '' && templating !== 'golang')
     fail('templating.name', `unknown templating driver "${templating}"; use golang`)
   if (templating === 'golang' && kind === 'config')
-    within(fail, 'data', () => checkTemplate(new TextDecoder().decode(spec.data), 'payload'))
+    within(fail, 'data', () => checkTemplate(decodeUtf8(spec.data), 'payload'))
 }
 
 /** Validates a node spec. @throws StatusError InvalidArgument */

@@ -1,21 +1,21 @@
 // The problems of volumes and backups.
 import type { Node, Volume, VolumeBackup } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { backupsOf, destinationName } from '../model/backup-destinations.ts'
-import { pausesIfNeeded, TORN_BACKUP } from '../model/backup-mode.ts'
-import { blockedFailoverWait } from '../model/failover-wait.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
-import { SET_ASIDE_LABEL } from '../model/set-aside.ts'
+import { backupsOf, destinationName } from '../backup/destinations.ts'
+import { pausesIfNeeded, TORN_BACKUP } from '../backup/mode.ts'
+import { blockedFailoverWait } from '../backup/failover-wait.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
+import { isSetAsideVolume } from '../data/set-aside.ts'
 import { formatDuration } from '../resource/parse.ts'
 import { COPY_OVERDUE_MS, type Finding } from './problem.ts'
-import { unconfirmedHome } from '../model/restored-copy.ts'
+import { unconfirmedHome } from '../data/restored-copy.ts'
 
 /** A backup's pause is reported if the interval is not this many times as long. */
 const PAUSES_PER_INTERVAL = 20
 
 /** Whether the volume has backup settings, or current data that should be backed up. */
 export function needsBackups({ backup, copies, spec }: Volume): boolean {
-  const isSetAside = spec?.annotations?.labels[SET_ASIDE_LABEL] !== undefined
+  const isSetAside = isSetAsideVolume({ spec })
   return backup !== null || (copies.length > 0 && !isSetAside)
 }
 

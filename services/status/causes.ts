@@ -3,8 +3,8 @@
 import { RolloutCode, type RouteStatus, ServiceResult } from '../../proto/index.ts'
 import { byId } from '../../runtime/collections.ts'
 import { equal } from '../../runtime/equal.ts'
-import { hasCrashed } from '../model/crash.ts'
-import { byAge, isDesired } from '../model/task.ts'
+import { hasCrashed } from '../task/crash.ts'
+import { byAge, isDesired } from '../task/task.ts'
 import { problemKey } from './lines.ts'
 import type { Problem, ProblemCode, StatusState } from './problem.ts'
 

@@ -1,11 +1,11 @@
 // What checkpoints add to status: a way to undo a failed release, and the restores in progress.
 import { type Checkpoint, type Service, type Stack, type Task, v1 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { checkpointInRollback, shortCheckpointId, takenCheckpoints } from '../model/checkpoint.ts'
-import { displayName, nameOf } from '../model/object-names.ts'
-import { rollbackAdvice, rollbackRisk } from '../model/serving-text.ts'
-import { isPausedManually } from '../model/update.ts'
-import { hasFailedRevision } from '../model/working-revision.ts'
+import { checkpointInRollback, shortCheckpointId, takenCheckpoints } from '../data/checkpoint.ts'
+import { displayName, nameOf } from '../kinds/object-names.ts'
+import { rollbackAdvice, rollbackRisk } from '../release/serving-text.ts'
+import { isPausedManually } from '../release/update.ts'
+import { hasFailedRevision } from '../release/working-revision.ts'
 import { type Finding, type ProblemCode, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 
 const RELEASE_FAILURES: readonly ProblemCode[] = [
@@ -86,5 +86,5 @@ export function checkpointSpaceAdvice(state: StatusState, nodeId: string): strin
   if (stacks.length === 0) return ''
   const names = stacks.slice(0, NAMED_MAX).map(nameOf).join(', ')
   const more = stacks.length > NAMED_MAX ? ` and ${stacks.length - NAMED_MAX} more` : ''
-  return `; it has checkpoints (stacks: ${names}${more}); see: skein stack checkpoints STACK`
+  return `; it has checkpoints (stacks: ${names}${more}); see: skein stack checkpoints ${nameOf(stacks[0])}`
 }

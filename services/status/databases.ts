@@ -2,9 +2,9 @@
 import type { Service, Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../format/counted.ts'
-import { commonDatabaseMount, type DataRecords } from '../model/databases.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
-import { isDesired, isJobTask, taskName } from '../model/task.ts'
+import { commonDatabaseMount, type DataRecords } from '../data/databases.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
+import { isDesired, isJobTask, taskName } from '../task/task.ts'
 import type { Finding } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 

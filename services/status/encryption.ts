@@ -1,5 +1,5 @@
 import type { Network, Node } from '../../proto/index.ts'
-import { waitCause } from '../model/wait.ts'
+import { waitCause } from '../wait/wait.ts'
 import { encryptionWait } from '../net/encryption.ts'
 import type { Finding } from './problem.ts'
 

@@ -1,9 +1,9 @@
 // The problems of a Git link. A paused link deploys only what a user requests.
 import { type GitLink, GitState, WaitReason } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { nameOf } from '../model/object-names.ts'
+import { nameOf } from '../kinds/object-names.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
-import { waitCause, waitOf } from '../model/wait.ts'
+import { waitCause, waitOf } from '../wait/wait.ts'
 import { retryWait } from '../git/waits.ts'
 
 export function linkFinding(link: GitLink): Finding | undefined {

@@ -1,9 +1,9 @@
 // The problem of a port that cannot pass to the service that now declares it.
 import type { Service } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { listens, silenceText } from '../model/listening.ts'
-import { displayName } from '../model/object-names.ts'
-import { isRunningAsDesired } from '../model/task.ts'
+import { listens, silenceText } from '../task/listening.ts'
+import { displayName } from '../kinds/object-names.ts'
+import { isRunningAsDesired } from '../task/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 
 /** A successor with a wrong target port runs without an error, and never takes over. */

@@ -1,6 +1,6 @@
 // The problems that keep the cluster from storing anything.
 import type { ManagerFacts, ManagerReport } from '../../proto/index.ts'
-import { quorumOf } from '../model/quorum.ts'
+import { quorumOf } from '../node/quorum.ts'
 import { type Finding, type Problem, problemOf } from './problem.ts'
 import { CLUSTER_NAME } from './problems.ts'
 

@@ -1,8 +1,8 @@
 // The problems that nodes report when memory runs out. A node withdraws them after ten minutes.
 import type { Node, Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { nodeName } from '../model/object-names.ts'
-import { isRunnable, taskLabel } from '../model/task.ts'
+import { nodeName } from '../kinds/object-names.ts'
+import { isRunnable, taskLabel } from '../task/task.ts'
 import type { Finding } from './problem.ts'
 import { isUnreachable, type NodesById } from './replicas.ts'
 

@@ -7,8 +7,8 @@ import {
   FAILED_MIGRATION_EFFECT,
   FAILED_MIGRATION_REMEDY,
   failedMigration,
-} from '../model/migrations.ts'
-import { appliedAtMs, byAge, exitCodeOf } from '../model/task.ts'
+} from '../release/migrations.ts'
+import { appliedAtMs, byAge, exitCodeOf } from '../task/task.ts'
 import type { Finding } from './problem.ts'
 
 export function failedMigrationFinding(

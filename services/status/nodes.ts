@@ -14,11 +14,11 @@ import {
   brokenPathRemedy,
   brokenPaths,
   sortedNodeNames,
-} from '../model/broken-paths.ts'
-import { nodeReference } from '../model/node.ts'
-import { nodeName } from '../model/object-names.ts'
-import { tolerance } from '../model/quorum.ts'
-import { hasProcess, isRunnable, isStandalone } from '../model/task.ts'
+} from '../net/broken-paths.ts'
+import { nodeReference } from '../node/node.ts'
+import { nodeName } from '../kinds/object-names.ts'
+import { tolerance } from '../node/quorum.ts'
+import { hasProcess, isRunnable, isStandalone } from '../task/task.ts'
 import { type Finding, REPORT_AFTER_MS, type StatusState } from './problem.ts'
 import { shortageFinding } from './memory.ts'
 import {
@@ -26,11 +26,11 @@ import {
   isHeldByRestore,
   restoreHoldWait,
   SURVIVOR_REMEDY,
-} from '../model/restore-hold.ts'
-import { waitCause } from '../model/wait.ts'
+} from '../node/restore-hold.ts'
+import { waitCause } from '../wait/wait.ts'
 import { checkpointSpaceAdvice } from './checkpoints.ts'
 import { setAsideSpaceAdvice } from './set-aside.ts'
-import { nodeNetworkProblems } from '../model/network-problems.ts'
+import { nodeNetworkProblems } from '../net/problems.ts'
 
 const REJOIN_HINT =
   '; if the managers have new addresses, run on it: skein swarm join --rejoin --token TOKEN ADDRESS'

@@ -2,8 +2,9 @@
 import type { Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText } from '../format/counted.ts'
-import { nodeName } from '../model/object-names.ts'
-import { isDesired, isStandalone } from '../model/task.ts'
+import { nodeName } from '../kinds/object-names.ts'
+import { recreateCommand } from '../project/compose-project.ts'
+import { isDesired, isStandalone } from '../task/task.ts'
 import type { Finding } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 
@@ -19,8 +20,7 @@ export function outdatedFinding(tasks: readonly Task[], nodes: NodesById): Findi
     return {
       ...common,
       message: 'was created by an earlier version of Skein, and is not fully protected',
-      remedy:
-        'recreate the container, for example with: docker compose up -d --force-recreate SERVICE',
+      remedy: `recreate the container, for example with: ${recreateCommand(first.spec?.container?.labels)}`,
     }
   return {
     ...common,

@@ -2,9 +2,9 @@
 import type { Node, Service, Task } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { namesText, pluralize } from '../format/counted.ts'
-import { servesNoPublishedPort, silenceText, UNTRIED_PORTS_MS } from '../model/listening.ts'
-import { unavailablePorts } from '../model/network-problems.ts'
-import { displayName } from '../model/object-names.ts'
+import { servesNoPublishedPort, silenceText, UNTRIED_PORTS_MS } from '../task/listening.ts'
+import { unavailablePorts } from '../net/problems.ts'
+import { displayName } from '../kinds/object-names.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isUnreachable, type NodesById } from './replicas.ts'
 

@@ -8,8 +8,8 @@ import type {
 import { byId } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
-import { stacksOfLabels } from '../model/compose-project.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
+import { recreateCommand, stacksOfLabels } from '../project/compose-project.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
 import {
   type BackupGap,
   backupFindings,
@@ -17,7 +17,7 @@ import {
   copyConflictFinding,
   volumeFindings,
 } from './backups.ts'
-import { storedRecords } from '../model/databases.ts'
+import { storedRecords } from '../data/databases.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { encryptionFinding } from './encryption.ts'
@@ -142,8 +142,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       Boolean(each.outdatedFile) && {
         code: 'file-outdated',
         message: `mounts an older copy of ${each.outdatedFile}, which has changed on another node`,
-        remedy:
-          'recreate the container from that node, for example with: docker compose up -d --force-recreate SERVICE',
+        remedy: `recreate the container from that node, for example with: ${recreateCommand(each.spec?.annotations?.labels)}`,
       },
       task && outdatedFinding([task], nodes),
     ]

@@ -1,9 +1,9 @@
 // Replacements that make no progress, although the new task has a node.
 import { type Service, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
-import { crashText, hasCrashed } from '../model/crash.ts'
-import { nodeNameOf } from '../model/object-names.ts'
-import { longGraceText } from '../model/task-shutdown.ts'
-import { stopDeadlineMs } from '../model/task-withdrawal.ts'
+import { crashText, hasCrashed } from '../task/crash.ts'
+import { nodeNameOf } from '../kinds/object-names.ts'
+import { longGraceText } from '../task/shutdown.ts'
+import { stopDeadlineMs } from '../task/withdrawal.ts'
 import {
   createdAtMs,
   holdsResources,
@@ -12,15 +12,15 @@ import {
   isSameSlot,
   isVacating,
   observedState,
-} from '../model/task.ts'
+} from '../task/task.ts'
 import { demandOf } from '../resource/demand.ts'
 import { fits } from '../resource/resource.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
-import { waitOf, waitText } from '../model/wait.ts'
+import { waitOf, waitText } from '../wait/wait.ts'
 import { oldTaskWait, preparationWait, taskFacts } from './waits.ts'
-import { retirementWait } from '../model/stored-waits.ts'
+import { retirementWait } from '../wait/stored.ts'
 
 const STALL_MS = 20_000
 

@@ -1,9 +1,9 @@
 // The replica counts that the CLI, the console, the Docker API and the metrics report.
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { type Node, NodeState, type Service, type Task, TaskState } from '../../proto/index.ts'
-import { isUnresponsiveNode } from '../model/node.ts'
-import { desiredReplicas, isJob } from '../model/service.ts'
-import { observedState } from '../model/task.ts'
+import { isUnresponsiveNode } from '../node/node.ts'
+import { desiredReplicas, isJob } from '../service/service.ts'
+import { observedState } from '../task/task.ts'
 
 export interface ReplicaCount {
   /** Tasks that should be running and are, excluding unhealthy and unknown ones. */

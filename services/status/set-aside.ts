@@ -2,8 +2,8 @@
 import type { Volume } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { humanSize } from '../format/size.ts'
-import { nameOf } from '../model/object-names.ts'
-import { isSetAsideVolume, setAsideFrom, setAsideOf } from '../model/set-aside.ts'
+import { nameOf } from '../kinds/object-names.ts'
+import { isSetAsideVolume, setAsideFrom, setAsideOf } from '../data/set-aside.ts'
 import type { Finding, StatusState } from './problem.ts'
 
 export const OLD_DAYS = 30

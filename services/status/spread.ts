@@ -1,13 +1,13 @@
 // Finds services that the loss of one node would stop, although their replicas could be spread.
 import { MountType, type Node, type Service } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { acceptsTasks } from '../model/node.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
-import { platformCheck } from '../model/platform.ts'
-import { immovableReason, isSpread } from '../model/rebalance.ts'
-import { nodeMatches } from '../model/task-constraints.ts'
-import { isMoving } from '../model/task-shutdown.ts'
-import { isRunnable, isServing } from '../model/task.ts'
+import { acceptsTasks } from '../node/node.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
+import { platformCheck } from '../image/platform.ts'
+import { immovableReason, isSpread } from '../service/rebalance.ts'
+import { nodeMatches } from '../task/constraints.ts'
+import { isMoving } from '../task/shutdown.ts'
+import { isRunnable, isServing } from '../task/task.ts'
 import type { Finding, StatusState } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 
@@ -27,9 +27,7 @@ export function spreadCheck(
     const constraints = service.spec?.task?.placement?.constraints ?? []
     if (constraints.some(text => PINNED.test(text))) return []
     const key = constraints.join('\n')
-    const found = matching.get(key) ?? open.filter(node => nodeMatches(service, node))
-    matching.set(key, found)
-    return found
+    return matching.getOrInsertComputed(key, () => open.filter(node => nodeMatches(service, node)))
   }
   return service => {
     const tasks = state.tasksOfService(service.id).filter(isRunnable)

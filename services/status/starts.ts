@@ -1,9 +1,9 @@
 // The problems of services whose tasks take too long to become ready.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
 import { pluralize } from '../format/counted.ts'
-import { awaitsPorts } from '../model/listening.ts'
-import { effectiveService, isRolloutHeld } from '../model/rollout.ts'
-import { servingRevisions } from '../model/serving-text.ts'
+import { awaitsPorts } from '../task/listening.ts'
+import { effectiveService, isRolloutHeld } from '../release/rollout.ts'
+import { servingRevisions } from '../release/serving-text.ts'
 import {
   appliedAtMs,
   createdAtMs,
@@ -11,8 +11,8 @@ import {
   isRunnable,
   isTerminal,
   observedState,
-} from '../model/task.ts'
-import { waitCause, waitText } from '../model/wait.ts'
+} from '../task/task.ts'
+import { waitCause, waitText } from '../wait/wait.ts'
 import { routePortsOf } from '../routes/servers.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import type { NodesById } from './replicas.ts'

@@ -2,11 +2,11 @@
 import { type Node, type Service, type Task, WaitReason } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
-import { hasCrashed } from '../model/crash.ts'
-import { blameFor } from '../model/excuses.ts'
-import { displayName } from '../model/object-names.ts'
-import { rolloutOf } from '../model/rollout-record.ts'
-import { isRolloutHeld, rolloutOutcome } from '../model/rollout.ts'
+import { hasCrashed } from '../task/crash.ts'
+import { blameFor } from '../release/excuses.ts'
+import { displayName } from '../kinds/object-names.ts'
+import { rolloutOf } from '../release/rollout-record.ts'
+import { isRolloutHeld, rolloutOutcome } from '../release/rollout.ts'
 import {
   dataObstacle,
   failedTask,
@@ -14,17 +14,17 @@ import {
   rollbackRisk,
   runsWorking,
   servingRevisions,
-} from '../model/serving-text.ts'
-import { appliedAtMs } from '../model/task.ts'
-import { isPaused, isPausedManually, isRollback, pauseText } from '../model/update.ts'
-import { isMigrated, WATCH_MS, isLastResort } from '../model/working-revision.ts'
-import { writesData } from '../model/written-data.ts'
+} from '../release/serving-text.ts'
+import { appliedAtMs } from '../task/task.ts'
+import { isPaused, isPausedManually, isRollback, pauseText } from '../release/update.ts'
+import { isMigrated, WATCH_MS, isLastResort } from '../release/working-revision.ts'
+import { writesUnsharedData } from '../data/written-data.ts'
 import { type Finding, REPORT_AFTER_MS } from './problem.ts'
 import { isSlowToStart, unreadyCause } from './starts.ts'
-import { waitCause, waitText } from '../model/wait.ts'
-import { retirementWait, updateWait } from '../model/stored-waits.ts'
+import { waitCause, waitText } from '../wait/wait.ts'
+import { retirementWait, updateWait } from '../wait/stored.ts'
 import { phaseWait } from './waits.ts'
-import { rollbackCommand } from '../model/rollback-command.ts'
+import { rollbackCommand } from '../release/rollback-command.ts'
 
 /** Nothing acknowledges an automatic rollback, so it is listed for a limited time. */
 export const ROLLED_BACK_MS = 3_600_000
@@ -62,14 +62,17 @@ export function pauseFinding(service: Service, tasks: readonly Task[]): Finding 
     : { code, message: `${message}; ${obstacle}`, remedy: dataRemedy(service), output }
 }
 
-/** Extends the crash loop of a failed update that has no working revision, such as one from 0.4. */
+/**
+ * Extends the crash loop of a failed update without a working revision: no revision has worked, the
+ * service's mode has changed, or its specs are too large to store another.
+ */
 export function withPausedUpdate(
   crash: Finding,
   service: Service,
   tasks: readonly Task[],
 ): Finding {
   if (isRollback(service) || !service.previousSpec) return crash
-  const rollback = tasks.some(writesData)
+  const rollback = tasks.some(task => writesUnsharedData(service.spec, task))
     ? rollbackAdvice(service)
     : `to roll back, run: ${rollbackCommand(service)}`
   return {

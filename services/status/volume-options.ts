@@ -2,8 +2,8 @@
 import type { Volume } from '../../proto/index.ts'
 import { STACK_LABEL } from '../compose/stack.ts'
 import { namesText } from '../format/counted.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
-import { recreateAdvice } from '../model/volume-driver.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
+import { recreateAdvice } from '../data/volume-driver.ts'
 import type { Finding } from './problem.ts'
 import type { NodesById } from './replicas.ts'
 

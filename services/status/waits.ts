@@ -10,13 +10,13 @@ import {
   type Wait,
   WaitReason,
 } from '../../proto/index.ts'
-import { nameOf, nodeName } from '../model/object-names.ts'
-import { isDirty } from '../model/outdated.ts'
-import { rolloutOf } from '../model/rollout-record.ts'
-import { reasonText } from '../model/rollout-text.ts'
-import { isRolloutHeld } from '../model/rollout.ts'
-import { retirementWait, stopWait, updateWait } from '../model/stored-waits.ts'
-import { isStopHeld, shutdownDelayText } from '../model/task-shutdown.ts'
+import { nameOf, nodeName } from '../kinds/object-names.ts'
+import { isDirty } from '../task/outdated.ts'
+import { rolloutOf } from '../release/rollout-record.ts'
+import { reasonText } from '../release/rollout-text.ts'
+import { isRolloutHeld } from '../release/rollout.ts'
+import { retirementWait, stopWait, updateWait } from '../wait/stored.ts'
+import { isStopHeld, shutdownDelayText } from '../task/shutdown.ts'
 import {
   holdsResources,
   isDesired,
@@ -24,19 +24,19 @@ import {
   observedState,
   stateName,
   taskLabel,
-} from '../model/task.ts'
-import { isPaused, isUpdating } from '../model/update.ts'
-import { isRoutine, type WaitFacts, waitOf, waitText } from '../model/wait.ts'
+} from '../task/task.ts'
+import { isPaused, isUpdating } from '../release/update.ts'
+import { isRoutine, type WaitFacts, waitOf } from '../wait/wait.ts'
 import { formatDuration } from '../resource/parse.ts'
 import type { NodesById } from './replicas.ts'
-import { startOrderWait, stopOrderWait } from '../model/stack-order.ts'
-import { watchEndMs } from '../model/working-revision.ts'
-import { FENCED_AFTER_MS, hasExclusiveVolume, outlivesLease } from '../model/fencing.ts'
-import { isLostNode } from '../model/node.ts'
-import { awaitsPorts } from '../model/listening.ts'
+import { startOrderWait, stopOrderWait } from '../stack/order.ts'
+import { watchEndMs } from '../release/working-revision.ts'
+import { FENCED_AFTER_MS, hasExclusiveVolume, outlivesLease } from '../data/fencing.ts'
+import { isLostNode } from '../node/node.ts'
+import { awaitsPorts } from '../task/listening.ts'
 import type { Reason } from '../../runtime/errors.ts'
-import { stopDeadlineMs } from '../model/task-withdrawal.ts'
-import { VERDICT_WAIT_MS } from '../model/working-revision.ts'
+import { stopDeadlineMs } from '../task/withdrawal.ts'
+import { VERDICT_WAIT_MS } from '../release/working-revision.ts'
 
 type NodeLookup = Pick<NodesById, 'get'>
 
@@ -220,8 +220,7 @@ function placementWait(task: Task, blockedBy: string, facts: WaitFacts): Wait | 
   if (observedState(task) !== TaskState.PENDING) return undefined
   if (storage?.awaitsDataFrom && !storage.moveObstacle)
     return waitOf(WaitReason.WAIT_VOLUME_MOVE, facts)
-  if (storage?.moveWait && waitText(storage.moveWait) === storage.moveObstacle)
-    return storage.moveWait
+  if (storage?.moveWait) return storage.moveWait
   const detail = explanation?.summary || status?.error
   return detail ? waitOf(WaitReason.WAIT_PLACEMENT, { ...facts, detail }) : undefined
 }

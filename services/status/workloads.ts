@@ -10,18 +10,19 @@ import {
   type Volume,
   WaitReason,
 } from '../../proto/index.ts'
+import { equal } from '../../runtime/equal.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { pluralize } from '../format/counted.ts'
 import { errorExcerpt } from '../logs/crash-output.ts'
-import { backupsOf } from '../model/backup-destinations.ts'
-import { hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../model/crash.ts'
-import { awaitsEligibleNode } from '../model/global.ts'
-import { joinedService } from '../model/joined.ts'
-import { acceptsTasks } from '../model/node.ts'
-import { displayName, nodeName } from '../model/object-names.ts'
-import { abandonedTask, isCompleteAfterRollback } from '../model/restart.ts'
-import { effectiveService, WAIT_LIMIT_MS } from '../model/rollout.ts'
-import { isJob, desiredReplicas } from '../model/service.ts'
+import { backupsOf } from '../backup/destinations.ts'
+import { crashesAfter, hasCrashed, LOOP_FROM, STABLE_RUN_MS } from '../task/crash.ts'
+import { awaitsEligibleNode } from '../service/global.ts'
+import { joinedService } from '../service/joined.ts'
+import { acceptsTasks } from '../node/node.ts'
+import { displayName, nodeName } from '../kinds/object-names.ts'
+import { abandonedTask, isCompleteAfterRollback } from '../task/restart.ts'
+import { effectiveService, WAIT_LIMIT_MS } from '../release/rollout.ts'
+import { isJob, desiredReplicas } from '../service/service.ts'
 import {
   hasCompleted,
   appliedAtMs,
@@ -32,9 +33,9 @@ import {
   isVacating,
   observedState,
   taskName,
-} from '../model/task.ts'
-import { runsWorking } from '../model/serving-text.ts'
-import { hasFailedRevision } from '../model/working-revision.ts'
+} from '../task/task.ts'
+import { runsWorking } from '../release/serving-text.ts'
+import { hasFailedRevision } from '../release/working-revision.ts'
 import { ignoredFailureFinding, failedMigrationFinding } from './migrations.ts'
 import type { Finding, StatusState } from './problem.ts'
 import { countReplicas, isUnreachable, type NodesById } from './replicas.ts'
@@ -47,12 +48,12 @@ import {
   withPausedUpdate,
   stoppedOnDataFinding,
 } from './updates.ts'
-import { isStoppedOnData } from '../model/serving-text.ts'
-import { sparedText } from '../model/group-health.ts'
-import { isDataOnItsWay } from '../model/drain.ts'
-import { lackedData } from '../model/missing-data.ts'
-import { waitCause, waitOf, waitText } from '../model/wait.ts'
-import { stopWait } from '../model/stored-waits.ts'
+import { isStoppedOnData } from '../release/serving-text.ts'
+import { sparedText } from '../group/health.ts'
+import { isDataOnItsWay } from '../node/drain.ts'
+import { lackedData } from '../data/missing-data.ts'
+import { waitCause, waitOf, waitText } from '../wait/wait.ts'
+import { stopWait } from '../wait/stored.ts'
 import { pendingWait } from './waits.ts'
 
 /** The time that the control loops get to create and place a task. */
@@ -215,7 +216,9 @@ function failureFinding(
 function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Finding | undefined {
   for (const slot of slots) {
     const [task, previous] = [slot.at(-1), slot.at(-2)]
-    if (!task || !isDesired(task) || task.crashCount < LOOP_FROM) continue
+    if (!task || !isDesired(task)) continue
+    const failures = Math.max(task.crashCount, crashesBefore(task, slot))
+    if (failures < LOOP_FROM) continue
     // A task that was moved passes on its count, however long ago it last failed.
     if (previous && !hasCrashed(previous) && !hasCrashed(task)) continue
     if (hasRecovered(task, previous, nowMs)) continue
@@ -228,14 +231,30 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
           : exitText(container?.exitCode || undefined, container?.oomKilled)
     return {
       code: 'crash-loop',
-      message: `has failed ${task.crashCount} times in a row${exit}`,
+      message: `has failed ${failures} times in a row${exit}`,
       remedy: container?.lastLogLines.length ? `skein logs --tail 20 ${name}` : `skein why ${name}`,
       output: container?.lastLogLines.length ? errorExcerpt(container.lastLogLines, 3) : [error],
       sinceMs: previous && appliedAtMs(previous),
-      failures: task.crashCount,
+      failures,
     }
   }
   return undefined
+}
+
+/**
+ * Counts the consecutive crashes before the slot's last task. Any change of the service, such as
+ * scaling or a retry, resets `crashCount`, even though the same tasks continue to crash.
+ */
+function crashesBefore(last: Task, slot: Slot): number {
+  return slot
+    .slice(0, -1)
+    .reduce(
+      (crashCount, task) =>
+        hasCrashed(task) && equal(task.spec, last.spec)
+          ? crashesAfter({ ...task, crashCount }, appliedAtMs(task))
+          : 0,
+      0,
+    )
 }
 
 /** A crash loop lasts until a task has completed, or has run much longer than the previous one. */

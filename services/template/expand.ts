@@ -8,13 +8,13 @@ import type {
   TaskSpec,
 } from '../../proto/index.ts'
 import type { QuotingOptions } from '../format/parse-error.ts'
-import { taskName } from '../model/task.ts'
+import { taskName } from '../task/task.ts'
 import { type TemplateBudget, templateBudget } from './budget.ts'
 import { TemplateError } from './error.ts'
 import { execute } from './evaluate.ts'
 import { type TemplateDataShape, usesOnly } from './fields.ts'
 import { isTemplate, parseTemplate } from './parser.ts'
-import { HOSTNAME_MAX } from '../model/hostname.ts'
+import { HOSTNAME_MAX } from '../net/hostname.ts'
 import type { TemplateFunction } from './value.ts'
 
 // Expands Swarm's templates in env values, the hostname, mount sources, targets, labels and driver
@@ -110,6 +110,26 @@ export function expandTask(task: Task, node: Node): TaskSpec {
   return container === null
     ? task.spec
     : { ...task.spec, container: expandContainer(container, data) }
+}
+
+/**
+ * Like expandTask(), for mounts only. A template that fails is left as written, and does not affect
+ * the others: it may fail only for this node, and the agent reports it otherwise.
+ */
+export function expandKnownMounts(
+  mounts: readonly Mount[],
+  task: Task,
+  node: Node,
+): readonly Mount[] {
+  const [data, budget] = [templateData(task, node), templateBudget(EXTRA_STEPS.task)]
+  const value = (field: string, text: string): string => {
+    try {
+      return run(field, text, data, TASK_FUNCTIONS, budget)
+    } catch {
+      return text
+    }
+  }
+  return mounts.map(mount => expandMount(mount, value))
 }
 
 /**

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { MountType, type Task, TaskState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../../services/model/fencing.ts'
+import { LEASE_MS, UNCONFIRMED_LEASE_MS } from '../../services/data/fencing.ts'
 import { aTask, advance, anAssignment } from './builders.ts'
 import { complete, type Node, node, stateOf } from './worker-node.ts'
 

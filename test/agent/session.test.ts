@@ -119,17 +119,6 @@ t.test('abandons an unresponsive manager after 5 s', async t => {
   t.not(on.dialled[1]?.address, on.dialled[0]?.address)
 })
 
-t.test('an agent waits a minute for a 0.4 leader, which acknowledges only once', async t => {
-  const on = setUp()
-  on.behaviour.onDial = ({ manager }) =>
-    manager.send({ message: 'received', received: { repeats: false } })
-  on.session.start()
-  await advance(on.clock, 59_000, 500)
-  t.equal(on.dialled.length, 1)
-  await advance(on.clock, 2_000, 100)
-  t.equal(on.dialled.length, 2)
-})
-
 t.test('an agent waits for the manager to admit it, but not indefinitely', async t => {
   const on = setUp()
   on.behaviour.onDial = ({ manager }) =>

@@ -26,7 +26,9 @@ t.test('saved tasks and tables are loaded', async t => {
   })
   await storage.saveTask(task)
   t.strictSame(await storage.loadTasks(), [task])
-  const networks = [make(v1.NetworkTable, { networkId: 'n', vni: 4097, subnet: '10.0.0.0/24' })]
+  const networks = [
+    make(v1.NetworkTable, { networkId: 'n', vni: 4097, subnet: '10.0.0.0/24', sealed: true }),
+  ]
   const peers = [make(v1.NodePeer, { nodeId: 'n2', address: '10.0.0.2' })]
   await storage.saveNetworks({ networks, peers })
   const stored = await storage.loadNetworks()

@@ -8,7 +8,7 @@ import type { TaskManager } from '../../agent/task/task-manager.ts'
 import { hasVanishedContainer, statusWithoutEngine } from '../../agent/task/without-engine.ts'
 import { type Task, TaskState } from '../../proto/index.ts'
 import { MemoryFs } from '../../runtime/fs.ts'
-import { EXCLUSIVE_LABEL } from '../../services/model/fencing.ts'
+import { EXCLUSIVE_LABEL } from '../../services/data/fencing.ts'
 import { aTask } from './builders.ts'
 
 t.test('a container is gone only if the kernel proves it', async t => {

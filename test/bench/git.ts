@@ -18,7 +18,7 @@ import { costVsPeer } from './targets.ts'
 const ALLOWED_S = 3
 const LIMIT_MS = 180_000
 const POLL_MS = 50
-const DEPLOY = 'deploy --name manual --atomic --prune --build --resolve-image never'.split(' ')
+const DEPLOY = 'deploy --name manual --atomic --prune --resolve-image never'.split(' ')
 const CHANGES = ['setting', 'build'] as const
 
 export const gitBenchmark: Benchmark = ({ rounds, log }) =>

@@ -3,7 +3,7 @@
 // without reports, which places by task count like Swarm.
 import { type Service, type Task, UpdateOrder } from '../../proto/index.ts'
 import { seededRandom } from '../../runtime/random.ts'
-import { appliedAtMs } from '../../services/model/task.ts'
+import { appliedAtMs } from '../../services/task/task.ts'
 import { measure } from '../manager/measured.ts'
 import { aService, aTaskSpec, SECOND, World } from '../manager/world.ts'
 import type { Benchmark, Row } from './report.ts'

@@ -6,12 +6,9 @@
 // yet is not representative. For the same reason, one cluster view is always kept alive: V8
 // discards a class's compiled code when its last instance is collected. The comparison system is
 // swarmkit 2.1.1, measured once with the same input.
-import { ClusterView } from '../../manager/workloads/scheduler/cluster-view.ts'
-import type {
-  SchedulerNodeInfo,
-  TaskPlacement,
-} from '../../manager/workloads/scheduler/node-info.ts'
-import { PendingQueue } from '../../manager/workloads/scheduler/waiting.ts'
+import { ClusterView } from '../../manager/scheduler/cluster-view.ts'
+import type { SchedulerNodeInfo, TaskPlacement } from '../../manager/scheduler/node-info.ts'
+import { PendingQueue } from '../../manager/scheduler/waiting.ts'
 import type { StoreChange } from '../../manager/state/store/types.ts'
 import { type Node, NodeState, type Task, TaskState } from '../../proto/index.ts'
 import { referenceWork } from './references.ts'

@@ -5,11 +5,16 @@ import type { FileSystem } from '../lab/layout.ts'
 import { type Benchmark, report, type Row } from './report.ts'
 import { onLab } from './system.ts'
 import { copyBenchmark } from './volume/copy.ts'
-import { measureBackup, measureFailover, measureUndo } from './volume/parts.ts'
+import { measureBackup, measureClone, measureFailover, measureUndo } from './volume/parts.ts'
 import { Site } from './volume/site.ts'
 
 /** A failover comes last, because it powers the data's host off. */
-const PARTS = { backup: measureBackup, undo: measureUndo, failover: measureFailover } as const
+const PARTS = {
+  backup: measureBackup,
+  clone: measureClone,
+  undo: measureUndo,
+  failover: measureFailover,
+} as const
 const FILE_SYSTEMS: readonly FileSystem[] = ['ext4', 'xfs', 'btrfs']
 const SIZE = /^([1-9]\d*)([MG])B$/
 

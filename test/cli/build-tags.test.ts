@@ -16,8 +16,11 @@ async function tagsOf(image: InspectedImage): Promise<readonly unknown[]> {
   return tags
 }
 
-t.test('only the containerd store gets a second tag', async t => {
-  t.same(await tagsOf({ GraphDriver: { Name: 'overlay2' } }), [])
-  t.same(await tagsOf({ GraphDriver: { Name: 'overlayfs' } }), ['latest-skein'])
-  t.same(await tagsOf({ Descriptor: {} }), ['latest-skein'])
-})
+t.test(
+  'a build gets a second tag in every store, which also marks it as built by a deploy',
+  async t => {
+    t.same(await tagsOf({ GraphDriver: { Name: 'overlay2' } }), ['latest-skein'])
+    t.same(await tagsOf({ GraphDriver: { Name: 'overlayfs' } }), ['latest-skein'])
+    t.same(await tagsOf({ Descriptor: {} }), ['latest-skein'])
+  },
+)

@@ -9,6 +9,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { withDefaults } from '../../services/spec/defaults.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 export const IMAGE = 'shop/web:1'
 
@@ -43,7 +44,7 @@ export function aService(options: ServiceOptions = {}): Service {
     ...options.spec,
     task,
   } as ServiceSpecInit)
-  return make(v1.Service, {
+  const service = make(v1.Service, {
     id,
     meta: { version, specVersion, createdAtMs: 1_000, updatedAtMs: 1_000 },
     spec,
@@ -53,6 +54,7 @@ export function aService(options: ServiceOptions = {}): Service {
       ? {}
       : { updateStatus: { state: options.update.state, message: options.update.message ?? '' } }),
   })
+  return withStage(service)
 }
 
 export interface TaskOptions {

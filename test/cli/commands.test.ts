@@ -7,10 +7,11 @@ import t from 'tap'
 import { Exit } from '../../cli/failure.ts'
 import { type Service, type Task, TaskState, UpdateState } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { desiredReplicas } from '../../services/model/service.ts'
+import { desiredReplicas } from '../../services/service/service.ts'
 import { aTask, type TaskOptions } from './builders.ts'
 import type { FakeDaemon } from './fake-daemon.ts'
 import { started as start } from './started.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 /** Creates one task per slot of the service, using the given options. */
 function tasksFor(service: Service, options: TaskOptions = {}): readonly Task[] {
@@ -165,11 +166,11 @@ t.test('an update that is rolled back exits 4 and shows the task’s last log li
       pausedBy: '',
     }
     daemon.putService(
-      {
+      withStage({
         ...service,
         spec: service.previousSpec,
         updateStatus: { ...status, message: 'update rolled back due to failure of task bad' },
-      },
+      }),
       false,
     )
   }

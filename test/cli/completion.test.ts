@@ -8,7 +8,7 @@ import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { nodeHostName } from '../../services/model/hostname.ts'
+import { nodeHostName } from '../../services/net/hostname.ts'
 import { realControl } from './real-control.ts'
 
 t.test('completes commands, flags and object names', async t => {

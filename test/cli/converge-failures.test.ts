@@ -15,6 +15,7 @@ import {
 } from '../../proto/index.ts'
 import { aService, aTask } from './builders.ts'
 import { GOAL, running, snapshot, watch, web } from './waits.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 t.test('exits with code 1 after the same failure occurs three times in a row', async t => {
   const failure = (order: number, error = 'task: non-zero exit (1)') =>
@@ -87,7 +88,9 @@ t.test('an update restarts a permanently stopped slot, but a rollback does not',
   const next = revision(5, 'web:1', RestartCondition.NONE)
   t.equal(outcomeAfterAMinute(next, tasks).kind, 'waiting')
   const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
-  t.match(outcomeAfterAMinute({ ...next, updateStatus }, tasks), { reason: /not be restarted/ })
+  t.match(outcomeAfterAMinute(withStage({ ...next, updateStatus }), tasks), {
+    reason: /not be restarted/,
+  })
 })
 
 t.test(
@@ -213,7 +216,7 @@ t.test('a rollback does not wait for a migration, which it does not repeat', asy
   const ended = (order: number, state: TaskState): Task =>
     aTask(revision(order, `web:${order}`, RestartCondition.NONE), { ...STOPPED, state, order })
   const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
-  const restored = { ...revision(5, 'web:1', RestartCondition.NONE), updateStatus }
+  const restored = withStage({ ...revision(5, 'web:1', RestartCondition.NONE), updateStatus })
   const kind = (...tasks: Task[]): string =>
     watch(
       { ...GOAL, action: 'rollback' },

@@ -21,6 +21,7 @@ import {
 } from '../../proto/index.ts'
 import { aNode, aService, aTask } from './builders.ts'
 import { GOAL, running, snapshot, watch, web } from './waits.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 t.test('converges once all tasks have been running for one second', async t => {
   t.equal(watch(GOAL, [[0, snapshot(web, running)]]).outcome.kind, 'waiting')
@@ -67,7 +68,7 @@ t.test('a failure within the first second restarts the timer', async t => {
 
 t.test('waits for the verdict of a phased rollout', async t => {
   const outcome = (init: Parameters<typeof make<typeof v1.Rollout>>[1], tasks = running) => {
-    const service = { ...web, rollout: make(v1.Rollout, init) }
+    const service = withStage({ ...web, rollout: make(v1.Rollout, init) })
     return watch({ ...GOAL, action: 'update' }, [
       [0, snapshot(service, tasks)],
       [9_000, snapshot(service, tasks)],
@@ -290,7 +291,12 @@ t.test('removal waits only for tasks on reachable nodes', async t => {
 
 t.test('a requested rollback does not blame the failure of an earlier revision', async t => {
   const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
-  const service = { ...web, updateStatus, previousSpec: web.spec, previousSpecVersion: 99 }
+  const service = withStage({
+    ...web,
+    updateStatus,
+    previousSpec: web.spec,
+    previousSpecVersion: 99,
+  })
   const status = make(v1.TaskStatus, { state: TaskState.REJECTED })
   const old = running.map(task => ({
     ...task,

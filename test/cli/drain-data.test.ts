@@ -1,13 +1,11 @@
-// Goal: `node drain` shows the leader's plan and follows its volume moves, even while an
-// upgrade is unfinished.
+// Goal: `node drain` shows the leader's plan and follows its volume moves.
 // Method: run the command against the real control API, and end the moves from the test.
 import t, { type Test } from 'tap'
 import { withMoveAborted, withMoveCommitted } from '../../manager/data/volumes/move/end.ts'
-import { loopDeps } from '../../manager/loops/loop.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
 import { drainFinisher } from '../../manager/workloads/drain/loop.ts'
 import { make } from '../../proto/codec.ts'
 import { MountType, NodeAvailability, TaskState, v1 } from '../../proto/index.ts'
-import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { aNode, aService, aTask } from './builders.ts'
 import { realControl } from './real-control.ts'
 
@@ -19,7 +17,6 @@ async function withDatabase(t: Test, error: string | null = '') {
   const spec = { task: { container: { image: 'db:1', mounts } } }
   const db = aService({ id: 'db', name: 'db', replicas: 1, spec })
   await store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT - 1 })
     tx.delete('node', 'm1')
     for (const id of ['n1', 'n2']) tx.create('node', aNode(id))
     tx.create('service', db)
@@ -88,6 +85,8 @@ t.test('a failed move is reported, and --cancel discards the drain', async t => 
   const { skein, isDrained } = await withDatabase(t, 'disk full')
   const { code, stderr } = await skein('node', 'drain', '--move-data', 'n1')
   t.match([code, stderr, isDrained()], [1, /could not be moved[\s\S]*data: disk full/, false])
+  t.match(stderr, 'skein node drain --move-data host-n1')
+  t.notMatch(stderr, 'skein node drain host-n1')
   t.equal((await skein('node', 'drain', '--cancel', 'n1')).code, 0)
   t.match((await skein('node', 'drain', '--cancel', 'n1')).stderr, 'has no drain')
 })

@@ -2,7 +2,7 @@
 // a network's nodes have taken the last one, and succeeds only once the last step is in effect.
 // Method: run the CLI against the real control API and control loop, with scripted nodes.
 import t, { type Test } from 'tap'
-import { loopDeps } from '../../manager/loops/loop.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
 import {
   advanceEncryption,
   networkEncryption,

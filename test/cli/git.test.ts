@@ -162,12 +162,6 @@ t.test('sync needs no permission to read logs', async t => {
   t.match(await play('git sync shop', [denied]), { code: 0, stdout: 'shop is up' })
 })
 
-t.test('a manager of the previous release is reported as such', async t => {
-  const { play } = await linked(t)
-  const result = await play('git logs shop', [new StatusError('Unimplemented', 'GetGitLog')])
-  t.match(result, { code: 1, stderr: /Skein 0\.4[^]*skein upgrade/ })
-})
-
 t.test('ls and logs show the outcome and its causes', async t => {
   const { skein, change } = await linked(t)
   const failed = attempt(GitState.GIT_REJECTED, { message: 'bad\nfile', output: ['reading'] })
@@ -216,7 +210,7 @@ t.test('without --role, or with an empty one, a link gets a role for its stack',
 })
 
 t.test('history, logs --attempt and cancel work on the stored attempt', async t => {
-  const { skein, change, play } = await linked(t)
+  const { skein, change } = await linked(t)
   const building = attempt(GitState.GIT_DEPLOYING, { subject: 'Fix', output: ['step'] })
   await change({ attempt: make(v1.GitAttempt, building.attempt) })
   t.match(await skein('git', 'sync', '--cancel', 'shop'), {
@@ -229,7 +223,6 @@ t.test('history, logs --attempt and cancel work on the stored attempt', async t 
   t.match(await logs('1'), { code: 1, stderr: 'skein git history shop' })
   for (const flags of [['0'], ['x'], ['2', '--follow']])
     t.match(await logs(...flags), { code: 125 })
-  t.match(await play('git logs shop --attempt 1', [building]), { code: 1, stderr: 'Skein 0.5' })
 })
 
 t.test('a sync whose build another sync ends waits for that one', async t => {
@@ -260,13 +253,4 @@ t.test('sync --commit succeeds even if a queued commit starts between two polls'
     await change({ attempt: make(v1.GitAttempt, earlier.attempt) })
     t.match(await play('git sync shop --commit aaaaaaa', [queued]), { code })
   }
-})
-
-t.test('sync --commit is not sent to a leader that would ignore the commit', async t => {
-  const { skein, control, stored } = await linked(t)
-  const listGitLinks = async () => ({ links: [{ ...make(v1.GitLinkStatus, {}), link: stored() }] })
-  const path = await serveControl(t, { ...control, listGitLinks }, {})
-  const result = await skein('-H', `unix://${path}`, 'git', 'sync', 'shop', '-d', '--commit', OLD)
-  t.match(result, { code: 1, stderr: 'requires Skein 0.5' })
-  t.equal(stored().generation, 1)
 })

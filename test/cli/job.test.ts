@@ -139,7 +139,7 @@ t.test('the history shows what the tasks of the current run are doing', async t 
   const unplaced = { state: TaskState.PENDING, nodeId: '', error: 'no suitable node' }
   t.same(shown(unplaced), ['waiting for a node: no suitable node', ''])
   t.same(shown({ state: TaskState.PREPARING }), ['starting', 'host-n1'])
-  t.same(shown({}), ['runs', 'host-n1'])
+  t.same(shown({}), ['running', 'host-n1'])
   t.same(shown({ desired: TaskState.SHUTDOWN }), ['stopping', 'host-n1'])
   t.same(shown({ jobIteration: 7 }), ['waiting', ''], 'tasks of other runs do not count')
 })

@@ -21,7 +21,8 @@ t.test('plans and diffs list the changed fields, with enum values by name', asyn
   files.set('/f.yml', stackFile('stop-first'))
   await skein('deploy', '-d', '/f.yml')
   files.set('/f.yml', stackFile('start-first', '  db: { image: img:1 }\n'))
-  const Fields = [{ Path: 'update.order', Before: 'stop-first', After: 'start-first' }]
+  const orders = ['update.order', 'rollback.order']
+  const Fields = orders.map(Path => ({ Path, Before: 'stop-first', After: 'start-first' }))
   const plan = await skein('deploy', '--dry-run', '--exit-code', '--format', 'json', '/f.yml')
   const step = {
     VersionName: '',
@@ -33,9 +34,16 @@ t.test('plans and diffs list the changed fields, with enum values by name', asyn
     Marks: [],
   }
   const effects = (Order: string, OnFailure: string) => ({
-    Effects: { Order, Interrupts: false, OnFailure, Data: [], UpdatedTag: '' },
+    Effects: {
+      Order,
+      Interrupts: false,
+      HoldsRequests: false,
+      OnFailure,
+      Data: [],
+      UpdatedTag: '',
+    },
   })
-  const Details = ['update.order: stop-first → start-first']
+  const Details = orders.map(path => `${path}: stop-first → start-first`)
   t.equal(plan.code, 2)
   t.strictSame(json(plan), {
     Stack: 'shop',

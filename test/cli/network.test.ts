@@ -2,7 +2,7 @@
 // each problem, and an exit code for scripts.
 // Method: call the pure functions with sample reports, and run CLI commands against a fake daemon.
 import t from 'tap'
-import { doctorFindings, doctorRows } from '../../services/model/network-doctor.ts'
+import { doctorFindings, doctorRows } from '../../services/net/doctor.ts'
 import { NodeNameLookup } from '../../cli/model/lookup.ts'
 import { make } from '../../proto/codec.ts'
 import { v1, type NodeNetworkReport } from '../../proto/index.ts'

@@ -48,6 +48,9 @@ t.test('logs are suggested only for a task that had a container', async t => {
     nextSteps('web', Exit.PAUSED, make(v1.Task, { serviceName: 'web', slot: 1, status }))[0]
   t.equal(first({ state: TaskState.FAILED, reason: 'exit' }), 'skein logs web.1')
   t.match(first({ state: TaskState.REJECTED, reason: 'image' }), /^check the image name/)
+  const status = { state: TaskState.REJECTED, reason: 'image' }
+  const lost = make(v1.Task, { status, spec: { container: { imageId: 'sha256:built' } } })
+  t.match(nextSteps('web', Exit.PAUSED, lost)[0], /^(?!.*login).*run: skein deploy$/)
   t.equal(first({ state: TaskState.REJECTED, reason: 'mount' }), 'skein service ps web')
 })
 

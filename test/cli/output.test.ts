@@ -30,6 +30,7 @@ t.test('width and ellipsis count columns, not characters', async t => {
   t.equal(width('日本'), 4)
   t.equal(width(paint(true).good('ok')), 2)
   t.equal(width('e\u0301'), 1)
+  t.strictSame(['✅', '👍🏽', '👨‍👩‍👧'].map(width), [2, 2, 2])
   t.equal(ellipsis('abcdef', 4), 'abc…')
   t.equal(ellipsis('abcd', 4), 'abcd')
 })

@@ -9,6 +9,7 @@ import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { aSpec, caller } from '../manager/api/fixture.ts'
 import { aTask } from '../manager/world.ts'
 import { realControl } from './real-control.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 t.test('an update is paused, shown as paused, and resumed', async t => {
   const { skein, control, store } = await realControl(t)
@@ -18,7 +19,9 @@ t.test('an update is paused, shown as paused, and resumed', async t => {
     stderr: /service web: no update is in progress/,
   })
   const updateStatus = make(v1.UpdateStatus, { state: UpdateState.UPDATING })
-  await store.update(tx => tx.update('service', { ...tx.resolve('service', 'web'), updateStatus }))
+  await store.update(tx =>
+    tx.update('service', withStage({ ...tx.resolve('service', 'web'), updateStatus })),
+  )
   t.match(await skein('service', 'pause', 'web'), { code: 0, stdout: 'web\n' })
   const text = /update paused by host-m1/
   t.match(await skein('service', 'ps', 'web'), { code: 0, stderr: text })

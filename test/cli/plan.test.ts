@@ -30,7 +30,7 @@ t.test('--fail-on rejects a marked step of a deploy, a dry run and a rollback', 
       serviceId: service?.id ?? '',
       slot: 1,
       desiredState: TaskState.RUNNING,
-      status: { state: TaskState.RUNNING },
+      status: { state: TaskState.RUNNING, container: { sockets: { names: ['80/tcp'] } } },
     })
     tx.create('task', { ...task, spec: service?.spec?.task ?? null })
   })
@@ -48,14 +48,14 @@ t.test('--fail-on rejects a marked step of a deploy, a dry run and a rollback', 
   t.match(await deploy(next, '--fail-on', 'data-left-behind'), { code: 0 })
 })
 
-t.test('--fail-on deploys nothing if the leader marks no steps', async t => {
+t.test('--fail-on changes nothing if the leader would ignore it', async t => {
+  const preview = make(v1.DeployStackResponse, {})
   const dryRuns: boolean[] = []
-  const earlierLeader = async (dryRun: boolean) => {
-    dryRuns.push(dryRun)
-    return make(v1.DeployStackResponse, {})
-  }
-  await t.rejects(applyUnlessMarked({ failOn: ['any'] }, earlierLeader), /does not support/)
-  t.same(dryRuns, [true])
+  const apply = async (dryRun: boolean) => (dryRuns.push(dryRun), preview)
+  await t.rejects(applyUnlessMarked({ failOn: ['any'] }, apply), /older than 0\.6/)
+  t.strictSame(dryRuns, [true])
+  await applyUnlessMarked({}, apply)
+  t.strictSame(dryRuns, [true, false], 'other deploys make only one request')
 })
 
 t.test('a remark is shown when it is new, and counted afterwards', async t => {

@@ -111,3 +111,12 @@ t.test('quiet prints nothing; CI and dumb terminals are not redrawn', async t =>
   t.equal(canRedraw({ stderr, env: { CI: '1' } }), false)
   t.equal(canRedraw({ stderr, env: { TERM: 'dumb' } }), false)
 })
+
+t.test('terminal: a brief command erases the progress of what has finished', async t => {
+  const out = shown('tty')
+  const display = displayFor({ ...out.context, isBrief: true }, false)
+  display.show('s', progressOf([LINE]))
+  t.match(out.written, 'web.1  preparing on w1')
+  display.show('s', progressOf([{ ...LINE, text: 'running on w1', mark: 'good' }], 1))
+  t.match(out.written, /preparing on w1\nESC\[2AESC\[J$/)
+})

@@ -5,11 +5,10 @@ import { make } from '../../proto/codec.ts'
 import { RolloutStage, TaskState, v1 } from '../../proto/index.ts'
 import { realControl } from './real-control.ts'
 
-async function aCluster(t: Test, logFormat = 6) {
+async function aCluster(t: Test) {
   const { skein, store } = await realControl(t)
   await skein('service', 'create', '-d', '--name', 'web', '-p', '80:80', 'nginx:1')
   await store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat })
     const spec = { annotations: { name: 'ingress' }, ingress: true }
     const allocated = { subnet: '10.0.0.0/16', vni: 4097, encrypted: true }
     tx.create('network', make(v1.Network, { id: 'first', spec, ...allocated }))
@@ -52,8 +51,6 @@ t.test('nothing changes without a usable subnet and a confirmation', async t => 
     t.match((await move(subnet, '--yes')).stderr, reason)
   t.match(await move('10.60.0.0/16'), { code: 1, stdout: '  web (1 replica', stderr: '--yes' })
   t.equal(ingress()?.id, 'first')
-  const upgrading = await aCluster(t, 5)
-  t.match((await upgrading.move('10.60.0.0/16', '--yes')).stderr, 'upgrade --finish')
 })
 
 t.test('a service that is being updated is listed before the confirmation', async t => {

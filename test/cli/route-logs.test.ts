@@ -31,6 +31,8 @@ t.test('prints requests on stdout, and what is missing on stderr', async t => {
   const [json = ''] = (await skein('route', 'logs', '--format', 'json')).stdout.split('\n')
   t.has(JSON.parse(json), { Path: '/cart', Status: 502, DurationMs: 14, Task: 'web.2' })
   t.match(await skein('route', 'logs', '--status', '5xx,bad'), { code: 125, stderr: /"bad"/ })
+  daemon.accessLog = ({ slow }) => ({ messages: slow ? messages : [] })
+  t.match(await skein('route', 'logs', '--slow'), { code: 0, stdout: /GET shop.test\/cart/ })
 })
 
 t.test('resumes after the last message when the leader changes', async t => {

@@ -32,9 +32,7 @@ async function cluster(t: Test) {
   const node = (id: string, proxy: InitOf<typeof v1.ProxyCondition>, state?: NodeState) =>
     c.store.update(tx => {
       const known = tx.get('node', id)
-      const release = { skeinVersion: '0.4.0', logFormat: LOG_FORMAT }
-      const old = id === 'old' && { skeinVersion: '0.2.0', logFormat: 4 }
-      const description = make(v1.NodeDescription, { hostname: id, ...release, ...old, proxy })
+      const description = make(v1.NodeDescription, { hostname: id, proxy })
       if (known) tx.update('node', { ...known, description })
       else tx.create('node', { ...aNode(id, state === undefined ? {} : { state }), description })
     })
@@ -99,7 +97,6 @@ t.test('route why names each cause and its next step', async t => {
   const { skein, site, node, store } = await cluster(t)
   await node('w1', MISSING)
   await node('w2', MISSING)
-  await node('old', {})
   await node('gone', RUNNING, NodeState.DOWN)
   await site('shop', { host: 'shop.example.com' }, [80, 9090])
   const failed = { error: 'the disk is full', nextAttemptMs: Date.now() + 3.5 * DAY_MS }
@@ -121,8 +118,6 @@ t.test('route why names each cause and its next step', async t => {
     '  not by gone: it is not connected',
     '    next: skein node inspect --pretty gone',
     '  on m1: its proxy could not be queried',
-    '  not by old: it runs Skein 0.2.0, which cannot serve routes',
-    '    next: skein upgrade',
     '  not by w1, w2: HAProxy is not installed',
     '    next: install the haproxy package',
   ])

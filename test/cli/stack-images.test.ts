@@ -94,7 +94,7 @@ t.test('a dry run does not report a service as unchanged if its image would be b
   t.match(await skein('deploy', '--dry-run', '--exit-code', '--build', '/p/compose.yml'), {
     code: 2,
     stdout:
-      /~ service {2}p_web\n +starts; .*\n +image p-web would be built.*\n {2}= service {2}p_db {3}unchanged/,
+      /~ service {2}p_web +tasks will be replaced\n +starts; .*\n.* → p-web \(unbuilt\)\n +image p-web would be built.*\n {2}= service {2}p_db {3}unchanged/,
   })
 })
 

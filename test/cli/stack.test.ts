@@ -3,13 +3,14 @@
 import t from 'tap'
 import { resolve } from 'node:path'
 import { deployRequest } from '../../services/compose/request/request.ts'
-import { loopDeps } from '../../manager/loops/loop.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
 import { stackReconciler } from '../../manager/workloads/stack/lifecycle/reconciler.ts'
 import { make } from '../../proto/codec.ts'
 import { TaskState, UpdateState, v1, type StreamFrame } from '../../proto/index.ts'
 import { aTask } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 const FILE = (content: string): string =>
   `name: shop\nservices:\n  web:\n    image: img:1\n    configs: [conf]\nconfigs:\n  conf:\n    content: ${content}\n`
@@ -24,7 +25,7 @@ t.test('deploy reports its changes, and a second deploy changes nothing', async 
     code: 0,
     stdout: /\+ network {2}shop_default\n {2}\+ config {3}shop_conf\n {2}\+ service {2}shop_web/,
   })
-  t.match(await deploy(), {
+  t.match(await deploy('--verbose'), {
     stdout:
       /= service {2}shop_web {3}unchanged\nshop is being deployed. 0 services changed, 1 unch/,
   })
@@ -59,7 +60,7 @@ t.test('preserves the names under which an earlier release stored data', async t
   files.set('/app/compose.yml', file('MyApp'))
   t.match(await skein('deploy', '--dry-run', '/app/compose.yml'), { stdout: /myapp_a/ })
   await skein('deploy', '-d', '--name', 'MyApp', '/app/compose.yml')
-  t.match(await skein('deploy', '-d', '/app/compose.yml'), {
+  t.match(await skein('deploy', '-d', '--verbose', '/app/compose.yml'), {
     code: 0,
     stdout: /= service +MyApp_a/,
     stderr:
@@ -168,7 +169,7 @@ t.test('a deploy without changes still waits for an earlier deploy to converge',
     tx.create('task', aTask('t1', { ...about, specVersion: web.meta?.specVersion ?? 0 }))
     // A deploy that changes nothing must not fail because of the previous update's result.
     const updateStatus = make(v1.UpdateStatus, { state: UpdateState.ROLLBACK_COMPLETED })
-    tx.update('service', { ...web, updateStatus })
+    tx.update('service', withStage({ ...web, updateStatus }))
   })
   t.match(await skein('deploy', '--timeout', '20s', '/stack.yml'), {
     code: 0,

@@ -2,14 +2,14 @@
 // Method: run deploys against the real control API and outcome loop, and write the tasks directly.
 import { setTimeout as delay } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { declaredSettings } from '../../manager/api/volume/backup/declared-settings.ts'
-import { loopDeps } from '../../manager/loops/loop.ts'
+import { declaredSettings } from '../../manager/workloads/stack/backup/declared-settings.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
 import { transition } from '../../manager/workloads/rollout/machine.ts'
 import { deployOutcomes } from '../../manager/workloads/stack/outcome/loop.ts'
 import { make } from '../../proto/codec.ts'
 import { Monitoring, RolloutCode, type Service, TaskState, v1 } from '../../proto/index.ts'
-import { resultText } from '../../services/model/deploy-outcome.ts'
-import { reasonOf } from '../../services/model/rollout-text.ts'
+import { resultText } from '../../services/release/deploy-outcome.ts'
+import { reasonOf } from '../../services/release/rollout-text.ts'
 import { aNode, aTask } from './builders.ts'
 import { realControl } from './real-control.ts'
 
@@ -55,7 +55,7 @@ async function aShop(t: Test) {
     const result = skein('deploy', ...flags, '/s.yml')
     await until(() => history().length === 2)
     await setTask('db', TaskState.RUNNING)
-    await until(() => history()[1] === 'succeeded')
+    await until(() => history()[1]?.startsWith('succeeded') === true)
     return { result }
   }
   return { setTask, history, deploy }
@@ -70,7 +70,7 @@ for (const flags of [[], ['--atomic']])
       code: 1,
       stderr: /changes to shop are in effect, but the unchanged service shop_web is not up/,
     })
-    t.same(s.history(), ['succeeded', 'succeeded'])
+    t.same(s.history(), ['succeeded', 'succeeded, still being watched'])
   })
 
 t.test('an atomic deploy that breaks an unchanged service exits with 4', async t => {

@@ -128,5 +128,9 @@ t.test('commands cannot bypass the sanitized output streams', async t => {
     files.filter(name => pattern.test(readFileSync(`cli/${name}`, 'utf8'))).toSorted()
   t.same(using(/process\.std(?:out|err)|console\./), ['launch.ts', 'main.ts'])
   t.same(using(/\.draw\(/), ['output/progress.ts'])
-  t.same(using(/\.copy\(/), ['commands/logs.ts', 'commands/stack/config.ts'])
+  t.same(using(/\.copy\(/), [
+    'commands/logs.ts',
+    'commands/stack/config.ts',
+    'stack/program-output.ts',
+  ])
 })

@@ -4,7 +4,7 @@
 // the real control API.
 import t from 'tap'
 import { checkUpgrade, upgradeOrder } from '../../cli/upgrade/plan.ts'
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { groupObject } from '../../cli/output/manager-status.ts'
 import { make } from '../../proto/codec.ts'
 import { type Node, NodeRole, NodeState, v1 } from '../../proto/index.ts'

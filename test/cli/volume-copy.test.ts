@@ -6,7 +6,7 @@ import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
 import { aNode } from '../manager/api/fixture.ts'
 import { until } from '../support/cluster.ts'
-import { realControl, serveControl } from './real-control.ts'
+import { realControl } from './real-control.ts'
 
 async function setUp(t: Test) {
   const real = await realControl(t)
@@ -69,14 +69,8 @@ t.test("so is another volume's snapshot, which the node does not find", async t 
   t.match((await result).stderr, /no backup.*--into/s)
 })
 
-t.test('a leader that drops the new field restores and creates nothing', async t => {
-  const { control, run, restoring } = await setUp(t)
-  const restoreVolume: typeof control.restoreVolume = (request, ...rest) =>
-    control.restoreVolume({ ...request, replace: false }, ...rest)
-  const socket = await serveControl(t, { ...control, restoreVolume }, {})
-  const copy = (to: string) => run(`-H unix://${socket} volume restore -d shop_db --into ${to}`)
-  for (const to of ['staging_db', 'id-staging_db'])
-    t.match(await copy(to), { code: 1, stderr: 'requires Skein 0.5' })
-  t.has(await copy('missing'), { code: 1 })
+t.test('--into does not create a volume that is missing', async t => {
+  const { run, restoring } = await setUp(t)
+  t.has(await run('volume restore -d shop_db --into missing'), { code: 1 })
   t.same(restoring(), [])
 })

@@ -7,11 +7,10 @@ import { aNode } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
 import { addBackupSecret, BACKUP_SECRET } from '../support/backup-secret.ts'
 
-async function setUp(t: Test, logFormat = 6) {
+async function setUp(t: Test) {
   const { skein, store } = await realControl(t)
   await store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat })
-    const description = make(v1.NodeDescription, { logFormat })
+    const description = make(v1.NodeDescription, {})
     for (const id of ['h1', 'h2']) tx.create('node', { ...aNode(id), description })
     const spec = { annotations: { name: 'data' } }
     tx.create('volume', make(v1.Volume, { id: 'v1', spec, copies: [{ nodeId: 'h1' }] }))
@@ -50,11 +49,4 @@ t.test('the secret of a second destination cannot be removed', async t => {
   await store.update(tx => tx.create('secret', make(v1.Secret, { id: 'k', spec })))
   await backup('--to /b --every 1h --secret keys')
   t.match((await skein('secret', 'rm', 'keys')).stderr, 'in use by the backups of volume data')
-})
-
-t.test('during an upgrade, a schedule can be replaced but not added', async t => {
-  const { backup, schedules } = await setUp(t, 5)
-  t.match(await backup('--to /b --every 1h'), 'skein upgrade --finish')
-  await backup('--to /b --every 1h --replace /a')
-  t.equal(await schedules(), '/b=1h0m0s')
 })

@@ -10,14 +10,13 @@ import { aNode, aSpec, aTask, caller } from '../manager/api/fixture.ts'
 import { realControl } from './real-control.ts'
 import { Exit } from '../../cli/failure.ts'
 
-async function setUp(t: Test, logFormat = 6) {
+async function setUp(t: Test) {
   const real = await realControl(t)
   await real.store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat })
     for (const id of ['h1', 'h2'])
       tx.create('node', {
         ...aNode(id),
-        description: make(v1.NodeDescription, { hostname: id, logFormat }),
+        description: make(v1.NodeDescription, { hostname: id }),
       })
     tx.create(
       'volume',
@@ -54,13 +53,6 @@ t.test('the --keep options replace the whole policy, and other options leave it'
     t.match(await backUp(flags), { code: Exit.USAGE, stderr: /--keep/ }, flags)
 })
 
-t.test('no rule by age is stored until the upgrade is finished', async t => {
-  const { backUp, volume } = await setUp(t, 5)
-  await backUp('--to cluster --every 1m')
-  t.has(volume().backup, { keep: 10, retention: null })
-  t.match((await backUp('--keep-daily 7')).stderr, /skein upgrade --finish/)
-})
-
 t.test('accepted data and another copy are backed up under a new identity', async t => {
   const { store, run, backUp, volume } = await setUp(t)
   const order = () => store.view(tx => backupOrder(tx, volume(), 'h1'))
@@ -72,7 +64,7 @@ t.test('accepted data and another copy are backed up under a new identity', asyn
   t.has(order(), { dataId: 'v1', backup: { keep: 1 } })
   await run('volume accept data')
   const accepted = order()
-  t.has(accepted.backup, { keep: 0, retention: { last: 1 } }, 'a 0.3 agent deletes nothing')
+  t.has(accepted.backup, { keep: 1, retention: null })
   await run('volume settle data --node h2')
   t.equal(new Set(['v1', accepted.dataId, order().dataId]).size, 3)
 })

@@ -16,7 +16,7 @@ import {
   WaitReason,
 } from '../../proto/index.ts'
 import { type Clock, SimClock } from '../../runtime/clock.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { aNode, aService, aTask } from './builders.ts'
 import { started } from './started.ts'
 
@@ -94,11 +94,6 @@ t.test('git sync reports a missing image with the time that is left', async t =>
   const facts = { subject: 'shop', detail: 'web:2 not found', deadlineMs: NOW_MS + 600_000 }
   const responses = syncOf({ wait: waitOf(WaitReason.WAIT_GIT_IMAGE, facts) })
   await reports(t, 'git sync shop', responses, /image of shop: web:2 not found \(at most 9m\d+s/)
-})
-
-t.test('git sync reports a migration that a 0.5 manager only names', async t => {
-  const wait = /waiting for shop_db, which may be migrating data; .*stack rollback shop/
-  await reports(t, 'git sync shop', syncOf({ migrating: 'shop_db' }), wait)
 })
 
 const web = aService()

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { WaitReporter } from '../../cli/wait/reporter.ts'
 import { TaskState, WaitReason } from '../../proto/index.ts'
-import { waitOf } from '../../services/model/wait.ts'
+import { waitOf } from '../../services/wait/wait.ts'
 import { aTask } from './builders.ts'
 import { started } from './started.ts'
 

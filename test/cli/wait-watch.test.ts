@@ -4,12 +4,12 @@ import { setTimeout as delay } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { transition } from '../../manager/workloads/rollout/machine.ts'
 import { deployOutcomes } from '../../manager/workloads/stack/outcome/loop.ts'
-import { declaredSettings } from '../../manager/api/volume/backup/declared-settings.ts'
-import { loopDeps } from '../../manager/loops/loop.ts'
+import { declaredSettings } from '../../manager/workloads/stack/backup/declared-settings.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
 import { make } from '../../proto/codec.ts'
 import { Monitoring, RolloutCode, type Service, TaskState, v1 } from '../../proto/index.ts'
-import { reasonOf } from '../../services/model/rollout-text.ts'
-import { NO_WATCH } from '../../services/model/working-revision.ts'
+import { reasonOf } from '../../services/release/rollout-text.ts'
+import { NO_WATCH } from '../../services/release/working-revision.ts'
 import { aNode, aService, aTask } from './builders.ts'
 import { realControl } from './real-control.ts'
 import { GOAL, snapshot, watch } from './waits.ts'
@@ -145,7 +145,7 @@ t.test('crashes that a dependency caused do not end the wait', async t => {
     const tasks = [1, 2, 3].map(order => ({ ...aTask(web, { order }), status }))
     return watch(GOAL, [[0, snapshot(web, tasks)]])
   }
-  t.match(progress(9), { outcome: { kind: 'waiting' }, note: 'a dependency was unavailable' })
+  t.match(progress(9), { outcome: { kind: 'waiting' }, note: 'another service was down' })
   t.match(progress(8).outcome, { kind: 'failed' })
 })
 

@@ -5,7 +5,7 @@ import t from 'tap'
 import { explanationLines } from '../../cli/output/explanation.ts'
 import { make } from '../../proto/codec.ts'
 import { RolloutCode, RolloutStage, TaskState, v1 } from '../../proto/index.ts'
-import { recordOf } from '../../services/model/rollout-record.ts'
+import { recordOf } from '../../services/release/rollout-record.ts'
 import { aService, aTask } from './builders.ts'
 import { started } from './started.ts'
 

@@ -103,7 +103,7 @@ function isNoticed(path: Path): boolean {
 }
 
 const matches = (pattern: string, key: string): boolean =>
-  pattern === key || (pattern === 'x-skein' && key.split('.').includes(pattern))
+  pattern === key || (['x-skein', 'jobs'].includes(pattern) && key.split('.').includes(pattern))
 
 t.test('every honored key is compared or listed', async t => {
   const listed = Object.keys(NOT_COMPARED)

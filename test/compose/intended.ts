@@ -37,6 +37,7 @@ interface Intended {
 export const NOT_COMPARED: Readonly<Record<string, string>> = {
   'x-skein': 'Only Skein reads these keys, at any location.',
   version: 'Neither Compose nor Skein derives a setting from this key.',
+  jobs: 'The version of Compose that the lab uses does not have this key or those below it.',
   'services.NAME.umask': 'The version of Compose that the lab uses does not have this key.',
   'services.NAME.expose':
     "This key has no effect, because all ports are reachable on a service's networks.",

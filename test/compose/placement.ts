@@ -5,7 +5,7 @@ import { make } from '../../proto/codec.ts'
 import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Stack } from '../../services/compose/stack.ts'
-import { isDesired, observedState, taskName } from '../../services/model/task.ts'
+import { isDesired, observedState, taskName } from '../../services/task/task.ts'
 import { PathWorld } from '../manager/data/paths/path-world.ts'
 import { SECOND } from '../manager/world.ts'
 

@@ -12,8 +12,8 @@ import { setResourceLimits } from '../../runtime/resources.ts'
 const FILE = 'services: { web: { image: web } }\n'
 const QUERIES: PlanQueries = {
   objects: async () => ({ services: [], volumes: [] }),
-  cluster: async () => ({ logFormat: 6 }),
   locatePaths: () => Promise.reject(new StatusError('PermissionDenied', 'no host access')),
+  planPromotion: async () => ({ images: [] }),
 }
 
 function queueFor(t: Test, heapMib?: number) {

@@ -7,7 +7,6 @@ import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
 import { InternalDockerClient } from '../../daemon/api/console/containers/client.ts'
 import type { ContainerEditDeps } from '../../daemon/api/console/containers/lease.ts'
-import { launchContainer } from '../../daemon/api/console/containers/launch.ts'
 import { recoverEdit } from '../../daemon/api/console/containers/settle.ts'
 import { consoleSite } from '../../daemon/api/console/site.ts'
 import { ShutdownGuard } from '../../daemon/api/shutdown-guard.ts'
@@ -240,16 +239,6 @@ t.test('the leader finishes or undoes an edit that is abandoned at any step', as
       t.same(recovered, [expected, 1, []], line)
       t.equal(docker.state, expected, 'the former holder changes nothing when it continues')
     }
-  }
-})
-
-t.test('an edit works, and is undone, under a leader that stores no record', async t => {
-  for (const [ExitCode, expected] of [NEW, OLD].entries()) {
-    const docker = Object.assign(new FakeDocker(), { newState: { ExitCode } })
-    const { deps, body } = await rig(t, docker)
-    const control = { ...deps.control, updateContainer: async () => ({ container: null }) }
-    await launchContainer({ ...deps, control }, body).catch(() => '')
-    t.equal(docker.state, expected)
   }
 })
 

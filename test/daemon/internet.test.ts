@@ -98,10 +98,23 @@ t.test('requests follow HTTPS_PROXY and NO_PROXY', async t => {
   t.strictSame(tunnels, [`127.0.0.1:${port}`])
   await t.rejects(get(login, { rootPem: '' }), /unable to verify.*the proxy 127/)
   await t.rejects(get(login, { url: `https://127.0.0.2:${port}/` }), /does not match/)
-  await t.rejects(get(proxy), /status 407 .*HTTPS_PROXY/)
+  await t.rejects(get(proxy), /407 Denied .*HTTPS_PROXY/)
+  await t.rejects(get(`http://ada:hunter2@${proxy}`), { message: /^(?!.*hunter2).*407/ })
   await t.rejects(get(`socks5://${proxy}`), /proxy is not valid/)
-  process.env['NO_PROXY'] = 'other.test,127.0.0.1'
+  process.env['NO_PROXY'] = 'other.test 127.0.0.1'
   t.has(await get(proxy), { body: 'ok' })
+})
+
+t.test('a request is cancelled while its proxy does not answer', async t => {
+  withoutHttpsProxy(t)
+  const cancel = new AbortController()
+  const server = createHttpServer().on('connect', (_, socket) => {
+    t.teardown(() => void socket.destroy())
+    cancel.abort()
+  })
+  process.env['HTTPS_PROXY'] = `127.0.0.1:${await listen(t, server)}`
+  const request = { method: 'GET', url: 'https://127.0.0.1:1/', rootPem: '' } as const
+  await t.rejects(internetClient.request({ ...request, signal: cancel.signal }), /aborted/)
 })
 
 /** Starts a name server that has one A record for every name except missing.test. */

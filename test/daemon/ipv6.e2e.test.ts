@@ -8,7 +8,7 @@ import { make } from '../../proto/codec.ts'
 import { type Node, NodeState, v1 } from '../../proto/index.ts'
 import type { Caller } from '../../proto/service.ts'
 import { splitAddress } from '../../runtime/address.ts'
-import { nodeAddress } from '../../services/model/node.ts'
+import { nodeAddress } from '../../services/node/node.ts'
 import { aConfig, aDaemon, init, leads, until } from './node-fixture.ts'
 
 const LOCAL: Caller = { nodeId: '', role: 'local', address: 'local' }

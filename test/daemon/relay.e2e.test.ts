@@ -2,7 +2,7 @@
 // it is not needed.
 // Method: run the real relay on loopback. Each PortHolder stands for one run of the daemon.
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ import { bundleHelper } from './helper-bundles.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'relay-'))
 bundleHelper('relay/main.ts', join(dir, `${RELAY_NAME}.cjs`))
-const config = { runDir: dir, dataDir: dir }
+const config = { runDir: dir }
 const program = new HelperProgram({ config, stateDir: dir, programDir: dir }, RELAY_NAME)
 t.teardown(() => rmSync(dir, { recursive: true }))
 const published = await freePort()
@@ -72,7 +72,7 @@ t.test('connections outlive the daemon, and the next daemon controls them', asyn
   await untilExited()
 })
 
-t.test('a port changes its mode, a killed relay returns, and a downgrade ends it', async t => {
+t.test('a port changes its mode, a killed relay returns, and an uninstall ends it', async t => {
   const holder = startDaemon()
   for (const mode of [ClientIp.PRESERVE, ClientIp.PROXY_PROTOCOL]) await publish(holder, mode)
   await publish(holder, ClientIp.PRESERVE)
@@ -86,6 +86,7 @@ t.test('a port changes its mode, a killed relay returns, and a downgrade ends it
   // This server stands for the packet filter.
   await task(t, '127.0.0.1', published, socket => socket.end('over IPv4'))
   t.equal(await firstWord(connect({ host: '::1', port: published })), 'over IPv4')
-  writeFileSync(join(dir, 'lock'), '1 skein daemon\n')
-  await untilExited()
+  const pid = program.runningPid()
+  rmSync(program.pidFile)
+  while (existsSync(`/proc/${pid}`)) await sleep(clock, 20)
 })

@@ -120,7 +120,7 @@ await t.test('when deploying from a node, relative paths refer to files on that 
     await cluster.run(h1, 'volume', 'move', 'blog_path-data', '--to', 'h3'),
     '/srv/blog/data remains on h2 and is no longer used',
   )
-  t.match(await deploy(h2, '/srv/blog', text), 'volume blog_path-data on h3')
+  t.match(await deploy(h2, '/srv/blog', text, '--verbose'), 'volume blog_path-data on h3')
   t.same([await nodesOf('blog_db'), having('/srv/blog/data')], [['h3'], ['h2']])
   t.equal(await inside('blog_dump', '/data/log'), 'start\nstart\nstart')
   t.equal(await inside('blog_db', '/app.conf'), 'given\nwritten\nwritten\nwritten')

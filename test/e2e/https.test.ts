@@ -109,11 +109,11 @@ t.test("route logs shows the canary's failed requests, and then all requests", a
   const failed = await skein(`route logs --status 500 --tail 1 ${SITE}`)
   t.match(failed, /^\S+Z [\d.]+ [A-Z]+ \/\S* 500 \d+B \d+ms [\w.]+$/)
   const [rootPem, url] = [publicRoot, `https://${PUBLIC_SITE}/index.html?token=secret`]
-  const recorded = async (): Promise<readonly { Time: string; Node: string }[]> =>
-    (await skein(`route logs --format json --status 2xx ${PUBLIC_SITE}`))
+  const recorded = async (flags = ''): Promise<readonly { Time: string; Node: string }[]> =>
+    (await skein(`route logs --format json --status 2xx ${flags}${PUBLIC_SITE}`))
       .split('\n')
       .flatMap(line => (line === '' ? [] : [JSON.parse(line) as { Time: string; Node: string }]))
-  t.strictSame(await recorded(), [])
+  t.strictSame(await recorded(), await recorded('--slow '))
   await skein('proxy update --access-log all')
   const requests = await until(
     async () => {

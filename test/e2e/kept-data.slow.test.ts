@@ -1,14 +1,15 @@
 // Goal: stacks keep their data, files and images through an upgrade, careless deploys, a pruned
 // volume, an unmounted disk and the loss of a host.
 // Method: three managers with real engines start on release 0.3, which stored files and volumes
-// differently, and are upgraded one release at a time. Its CLI deploys one stack from the external
-// client and one on a node. The subtests build on each other.
+// differently. Its CLI deploys one stack from the external client and one on a node. The previous
+// release then takes over the cluster in that format, and this build converts it. The subtests
+// build on each other.
 import t from 'tap'
 import { ensurePackages } from '../lab/install.ts'
 import type { Host } from '../lab/lab.ts'
 import { containersOf, untilReady } from '../load/upgrade.ts'
 import { unpackProgram } from '../released/program.ts'
-import { RELEASE_0_3, RELEASES } from '../released/releases.ts'
+import { PREVIOUS_RELEASE, RELEASE_0_3 } from '../released/releases.ts'
 import { Cluster, until } from '../support/cluster.ts'
 import { labFor } from '../support/e2e.ts'
 import { IMAGE, LabProject, pages, sleeper } from './kept-data/project.ts'
@@ -17,9 +18,7 @@ await ensurePackages(['restic'])
 const lab = await labFor(t, 'kept-data')
 const [h1, h2, h3] = lab.hosts as readonly [Host, Host, Host]
 const released = await unpackProgram(RELEASE_0_3, h1.dir)
-const later = await Promise.all(
-  RELEASES.slice(RELEASES.indexOf(RELEASE_0_3) + 1).map(release => unpackProgram(release, h1.dir)),
-)
+const previous = await unpackProgram(PREVIOUS_RELEASE, h1.dir)
 const cluster = await Cluster.up(lab, { launcher: released })
 const skein = (...args: string[]): Promise<string> => cluster.run(h1, ...args)
 await cluster.untilHttpsListens(h1)
@@ -95,7 +94,7 @@ await t.test('release 0.3 deploys every kind of mount', async t => {
 await t.test('an upgrade and unchanged deploys restart no container', async t => {
   const before = await containers()
   t.equal(before.filter(line => / \/(shop|blog)_/.test(line)).length, 5)
-  for (const launcher of [...later, undefined])
+  for (const launcher of [previous, undefined])
     for (const host of [h3, h2, h1]) {
       await cluster.stopDaemon(host)
       cluster.install(host, launcher)
@@ -103,9 +102,6 @@ await t.test('an upgrade and unchanged deploys restart no container', async t =>
       await untilReady(cluster, host, lab.hosts)
     }
   await cluster.untilHttpsListens(h1)
-  await Promise.all([shop.deploy(), blog.deploy()])
-  t.same(await containers(), before, 'before the upgrade is finished')
-  await skein('upgrade', '--finish')
   await until(
     async () => (await skein('volume', 'ls')).includes('blog_path-data'),
     15_000,
@@ -113,7 +109,7 @@ await t.test('an upgrade and unchanged deploys restart no container', async t =>
   )
   await Promise.all([shop.deploy(), blog.deploy()])
   t.same(await data(), DATA)
-  t.same(await containers(), before, 'afterwards')
+  t.same(await containers(), before)
   blog.write({ 'theme/p1': 'light' })
   t.equal(await blog.inside('web', 'cat /theme/p1'), 'light', 'a read-only bind stays bound')
 })

@@ -179,7 +179,7 @@ t.test('logs in by IP address after confirming the fingerprint', async t => {
 })
 
 t.test('builds and deploys without a local engine, and sets up Docker', async t => {
-  await run(typed('skein deploy --build -f compose.yml'), { TEXT: 'https' })
+  await run(typed('skein deploy -f compose.yml'), { TEXT: 'https' })
   await run(typed('skein context docker prod'))
   t.match(await run(typed('docker --context prod ps')), /shop_web\.1/)
   t.equal(await run(`docker --context prod exec ${WEB} cat /text /site/index.html`), 'https\nhello')
@@ -201,7 +201,7 @@ t.test('connects over SSH', async t => {
   await run(typed('skein context use staging'))
   t.match(await run(typed('skein context ls')), /^prod +https:\S+ +ann .*\nstaging \* +ssh:/m)
   writeFileSync(path('shop/site/index.html'), 'changed')
-  await run('skein deploy --build -f compose.yml', { TEXT: 'ssh' })
+  await run('skein deploy -f compose.yml', { TEXT: 'ssh' })
   await run('skein context docker')
   t.equal(await run(`docker -c staging exec ${WEB} cat /text /site/index.html`), 'ssh\nchanged')
   await reachesTask(t, 'changed')

@@ -1,25 +1,21 @@
-// Goal: `skein upgrade` upgrades a cluster from the first release to this build over SSH, and
+// Goal: `skein upgrade` upgrades a cluster from the previous release to this build over SSH, and
 // `skein host add` installs a fresh host. Both the npm and the Debian installations are then
 // upgraded to another build of the same version.
-// Method: runs the manual's commands on fresh Debian systems with systemd. The first release is
+// Method: runs the manual's commands on fresh Debian systems with systemd. The previous release is
 // installed in the npm layout, as its manual describes. The "next" build is the current one with a
 // different build ID.
 import t from 'tap'
 import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
-import { nodeProgram } from '../../deploy/package/tree.ts'
 import { VERSION } from '../../daemon/version.ts'
 import { debianRoot } from '../lab/debian-root.ts'
 import type { Host } from '../lab/lab.ts'
-import { FIRST_RELEASE, PREVIOUS_RELEASE, RELEASES, releaseFile } from '../released/releases.ts'
-import { until } from '../support/cluster.ts'
+import { PREVIOUS_RELEASE, releaseFile } from '../released/releases.ts'
 import { DebianHost } from '../support/debian-host.ts'
 import { labFor } from '../support/e2e.ts'
 import { ManualPage } from '../support/manual-page.ts'
 import { builtPackages, renamedPackage } from '../support/packages.ts'
 
-const FIRST = releaseFile(FIRST_RELEASE.commit, 'program.tar.xz')
-/** Earlier releases ran on this version, which is too old for the current npm package. */
-const OLD_NODE = nodeProgram('20.20.2')
+const PREVIOUS = releaseFile(PREVIOUS_RELEASE.commit, 'program.tar.xz')
 /** A systemd unit that an operator has customized. */
 const UNIT = `[Service]
 ExecStart=/usr/bin/env skein daemon --log-level warn
@@ -44,19 +40,18 @@ const container = (): Promise<string> =>
 const upgradeOrderFrom = (version: string): RegExp =>
   new RegExp(String.raw`1\. h1 \(leader\): ${version} .*\n2\. h2 \(worker\): ${version} `)
 
-t.test('upgrades the first release to this version by way of each later release', async t => {
-  const installFirstRelease = async (host: DebianHost): Promise<void> => {
-    await host.addNode(OLD_NODE)
-    await host.run(`apt install ${DEPENDS.filter(name => name !== 'libatomic1').join(' ')}`)
+t.test('upgrades the previous release to this version', async t => {
+  const installPreviousRelease = async (host: DebianHost): Promise<void> => {
+    await host.addNode()
+    await host.run(`apt install ${DEPENDS.join(' ')}`)
     await host.outside(`mkdir ${host.files}/usr/lib/node_modules/skein
-        tar -xf ${FIRST} -C ${host.files}/usr/lib/node_modules/skein`)
+        tar -xf ${PREVIOUS} -C ${host.files}/usr/lib/node_modules/skein`)
     await host.run('ln -s ../lib/node_modules/skein/deploy/skein /usr/bin/skein')
     await host.write('/etc/systemd/system/skein.service', UNIT)
     await host.run('systemctl enable --now skein')
     await host.untilUp()
   }
-  await Promise.all([first, second].map(installFirstRelease))
-  await first.run('apt install libatomic1')
+  await Promise.all([first, second].map(installPreviousRelease))
   await first.run(`skein swarm init --advertise-addr ${h1.address}`)
   const token = await first.run('skein swarm join-token -q worker')
   await second.run(`skein swarm join --token ${token} ${h1.address}:2377`)
@@ -66,31 +61,12 @@ t.test('upgrades the first release to this version by way of each later release'
 
   await first.run(page.typed('tar -xf skein-*.tar.xz'))
   const check = page.typed('skein-*/lib/skein/deploy/skein upgrade --dry-run --verify')
-  let running = FIRST_RELEASE.version
-  let blocked = ''
-  for (const { version, commit } of RELEASES.slice(1)) {
-    await t.rejects(
-      first.run(check),
-      new RegExp(`h1 is running version ${running}`),
-      `version ${version} cannot be skipped`,
-    )
-    for (const host of [first, second]) {
-      await host.outside(`cd ${host.files}/usr/lib/node_modules/skein
-        rm -r dist && tar -xf ${releaseFile(commit, 'program.tar.xz')}`)
-      await host.run('systemctl restart skein')
-    }
-    blocked = await until(
-      async () => {
-        const output = await first.run(`${check} --ssh-user admin || true`)
-        return upgradeOrderFrom(version).test(output) && output
-      },
-      30_000,
-      () => `the nodes do not report version ${version}`,
-    )
-    running = version
-  }
-  t.match(blocked, /h2: missing dependencies: libatomic\.so\.1; run: apt install libatomic1/)
-  await second.run('apt install libatomic1')
+  await second.run('mv /usr/sbin/conntrack .')
+  t.match(
+    await first.run(`${check} --ssh-user admin || true`),
+    /h2: missing dependencies: conntrack; run: apt install conntrack/,
+  )
+  await second.run('mv conntrack /usr/sbin')
   const checked = await first.run(check)
   t.match(checked, /can read the cluster state \(index \d+\): .*2 nodes, 1 service/)
   t.match(checked, upgradeOrderFrom(PREVIOUS_RELEASE.version))

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { FENCE_GRACE_MS, LEASE_MS } from '../../services/model/fencing.ts'
+import { FENCE_GRACE_MS, LEASE_MS } from '../../services/data/fencing.ts'
 import { until } from '../support/cluster.ts'
 import { clusterFor } from '../support/e2e.ts'
 

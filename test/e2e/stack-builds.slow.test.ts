@@ -52,9 +52,10 @@ t.test("a stack that runs its build under the declared name keeps the build's ta
 })
 
 t.test('no update gives production the build of staging', async t => {
-  await deploy('staging', 'newer', { build: '.' }, '--build')
+  t.match(await deploy('staging', 'newer', { build: '.' }), /because text has changed/)
   t.equal(await docker('run --rm --network none shop-app cat /text'), 'newer')
   await docker('service update --quiet --force prod_worker')
+  t.equal(await textsOf('prod'), 'live,live')
   await deploy('prod', 'newer', { build: '.', environment: { LEVEL: 'debug' } })
   await skein('service update --env-add A=1 prod_web')
   t.equal(await textsOf('prod'), 'live,live')
@@ -66,6 +67,7 @@ t.test('a rollback and an export find the build after a prune', async t => {
   await docker('image prune --all --force')
   await skein('stack rollback prod')
   t.equal(await textsOf('prod'), 'live,live')
+  t.match(await deploy('staging', 'newer', { build: '.' }), /0 services changed/)
   await skein(`stack export prod ${h1.dir}/exported`)
   t.match(readFileSync(`${h1.dir}/exported/compose.yaml`, 'utf8'), /image: prod_shop-app:export-/)
 })

@@ -11,6 +11,7 @@ import {
   readyAt,
   serviceSteps,
 } from './evidence.ts'
+import { declaresOverlap } from './model.ts'
 
 export function checkData(evidence: Evidence): readonly string[] {
   return serviceSteps(evidence).flatMap(step => locationFaults(evidence, step))
@@ -75,7 +76,11 @@ function conflicts(evidence: Evidence, a: Container, b: Container): readonly str
     // Replicas that write to one network volume together have no sole writer to protect.
     const hadReplicas = !isOnNode(mount) && [a, b].some(each => hadTwin(evidence, each))
     const isHandover = a.task.serviceName !== b.task.serviceName && !isShared && !hadReplicas
-    if (isHandover && isSameData && !mount.readOnly && !other.readOnly)
+    const isDeclared = [file, ...attempted].some(each =>
+      declaresOverlap(each, inFile(a.task.serviceName), inFile(mount.source)),
+    )
+    const isSecondWriter = isHandover || (inSameSlot(a, b) && !isDeclared)
+    if (isSecondWriter && isSameData && !mount.readOnly && !other.readOnly)
       found.push(`${mount.source} for writing`)
   }
   return found

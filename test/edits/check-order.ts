@@ -1,6 +1,6 @@
 // Checks what a plan says about the order in which each service's tasks are replaced.
 import { type StackStep, v1 } from '../../proto/index.ts'
-import { taskName } from '../../services/model/task.ts'
+import { taskName } from '../../services/task/task.ts'
 import { type Container, overlap } from './containers.ts'
 import {
   containersOf,

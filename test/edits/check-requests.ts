@@ -1,5 +1,7 @@
-// Checks that every interruption was marked, and that every marked interruption happened.
-import { PublishMode, type StackStep } from '../../proto/index.ts'
+// Checks that every gap that a client would notice was marked, that every marked one happened, and
+// that the proxies hold requests where the plan says so.
+import { PublishMode, type StackStep, v1 } from '../../proto/index.ts'
+import { holdsRequests } from '../../services/format/plan.ts'
 import { type Container, crashes } from './containers.ts'
 import {
   containersOf,
@@ -18,11 +20,10 @@ import { entryPoints, type FileModel } from './model.ts'
 
 export function checkRequests(evidence: Evidence): readonly string[] {
   const { samples } = evidence
-  const marked = new Set(
-    serviceSteps(evidence)
-      .flatMap(step => [step, ...pendingSteps(evidence, step)])
-      .flatMap(step => (isMarked(step) ? step.name : [])),
-  )
+  const steps = serviceSteps(evidence).flatMap(step => [step, ...pendingSteps(evidence, step)])
+  const namesOf = (matches: (step: StackStep) => boolean): ReadonlySet<string> =>
+    new Set(steps.filter(matches).map(({ name }) => name))
+  const [marked, held, unnoticed] = [namesOf(isMarked), namesOf(isHeld), namesOf(isUnnoticed)]
   const isExcused = (service: string): boolean =>
     marked.has(service) || containersOf(evidence, service).some(crashedWhileReady)
   const faults: string[] = []
@@ -38,23 +39,56 @@ export function checkRequests(evidence: Evidence): readonly string[] {
     ]
     const [first, last] = [servicesAt(0), servicesAt(-1)]
     const gapMs = entryPoints(finalFile(evidence)).has(key) ? firstGap(evidence, key) : undefined
-    if (gapMs !== undefined && ![...first, inStack(owner)].some(isExcused))
+    // A release that crashes fails the requests that were held for it.
+    const wasHeld =
+      held.has(inStack(owner)) &&
+      (evidence.crashing !== undefined || samples.every(({ expected }) => expected.has(key)))
+    if (gapMs !== undefined && !wasHeld && ![...first, inStack(owner)].some(isExcused))
       faults.push(`requests: ${key} failed after ${gapMs} ms without a mark`)
     if (isFinished && last.join() !== inStack(owner))
       faults.push(`requests: ${key} leads to [${last.join()}] instead of ${inStack(owner)}`)
   }
   for (const step of serviceSteps(evidence)) {
-    if (!isExcused(step.name) && wasDown(evidence, step.name) && !isCovered(evidence, step.name))
-      faults.push(`requests: ${step.name} had no ready container, without a mark`)
-    if (
-      isFinished &&
-      isMarked(step) &&
-      !wasInterrupted(evidence, step) &&
-      !hasGrown(evidence, step)
-    )
-      faults.push(`requests: ${step.name} is marked, but nothing was interrupted`)
+    const { name } = step
+    // The loop above has checked the routes and ports.
+    const isHarmless = (held.has(name) || unnoticed.has(name)) && !isNeeded(evidence.file, name)
+    if (!isExcused(name) && !isHarmless && wasDown(evidence, name) && !isCovered(evidence, name))
+      faults.push(`requests: ${name} had no ready container, without a mark`)
+    const predictsGap = isMarked(step) || isHeld(step)
+    if (isFinished && predictsGap && !wasInterrupted(evidence, step) && !hasGrown(evidence, step))
+      faults.push(`requests: ${name} is marked, but nothing was interrupted`)
+    if (isMarked(step) && ![name, ...namedServices(step)].some(it => hasClients(evidence, it)))
+      faults.push(`requests: ${name} is marked, but has no clients`)
   }
   return faults
+}
+
+const isHeld = ({ effects }: StackStep): boolean => effects !== null && holdsRequests(effects)
+
+const isUnnoticed = ({ effects }: StackStep): boolean =>
+  effects?.gap === v1.ServiceEffects.Gap.UNNOTICED
+
+const namedServices = ({ marks }: StackStep): readonly string[] =>
+  marks.flatMap(({ text }) => text.match(/\bapp_s\d+/g) ?? [])
+
+function isNeeded({ services }: FileModel, service: string): boolean {
+  const name = inFile(service)
+  return Object.values(services).some(it => it.dependsOn.includes(name) || it.joins === name)
+}
+
+/**
+ * The sockets of a service that joins another one are unknown, so it may have clients. A static
+ * address exists so that clients can call it.
+ */
+function hasClients({ file, earlier, attempted }: Evidence, service: string): boolean {
+  return [file, earlier ?? file, ...attempted].some(
+    each =>
+      isNeeded(each, service) ||
+      each.services[inFile(service)]?.isMember ||
+      each.services[inFile(service)]?.joins !== undefined ||
+      Object.values(each.services[inFile(service)]?.networks ?? {}).some(host => host > 0) ||
+      [...entryPoints(each).values()].includes(inFile(service)),
+  )
 }
 
 /** Returns after how many milliseconds a route or port that had worked failed, if it did. */
@@ -99,14 +133,14 @@ function hasGrown(evidence: Evidence, { name }: StackStep): boolean {
 }
 
 /** The mark of a handover is on the successor, and names the service that stops. */
-function wasInterrupted(evidence: Evidence, { name, marks }: StackStep): boolean {
-  const named = marks.flatMap(({ text }) => text.match(/\bapp_s\d+/g) ?? [])
+function wasInterrupted(evidence: Evidence, step: StackStep): boolean {
+  const { name } = step
   const lostEntryPoint = [...entryPoints(evidence.file)].some(
     ([key, owner]) => inStack(owner) === name && firstGap(evidence, key) !== undefined,
   )
   return (
     lostEntryPoint ||
-    [name, ...named].some(service => {
+    [name, ...namedServices(step)].some(service => {
       const own = containersOf(evidence, service)
       const closedHostPort = own.some(
         ({ task, endedMs }) =>

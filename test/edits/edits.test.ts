@@ -51,6 +51,8 @@ t.test('the checks detect false statements', async t => {
   t.match(lie(updated, 'app_s2', { effects: null }), /unchanged for app_s2/)
   t.match(lie(updated, 'app_s1', { marks: [] }), /port 8080 failed/)
   t.match(lie(updated, 'app_s2', { marks: [make(v1.StepMark, {})] }), /nothing was interrupted/)
+  const held = { ...saying(Order.STOP_FIRST, { gap: v1.ServiceEffects.Gap.HELD }), marks: [] }
+  t.match(lie(updated, 'app_s1', held), /port 8080 failed/, 'only a route holds requests')
   const data = [{ name: 'app_v', nodes: ['n9'] }]
   t.match(
     lie(updated, 'app_s1', saying(Order.STOP_FIRST, { data })),

@@ -144,9 +144,27 @@ function serviceKeys(service: ServiceModel, file: FileModel, tag: string): objec
   }
 }
 
+const writtenVolumes = ({ volumes }: ServiceModel): readonly string[] =>
+  Object.keys(volumes).filter(name => volumes[name] === 'rw')
+
+/** Every other version of a sole start-first replica declares that two may share its volumes. */
+function sharesData({ replicas, order, isMember, version }: ServiceModel): boolean {
+  return replicas === 1 && order === 'start-first' && !isMember && version % 2 === 0
+}
+
+/** Whether the file lets two versions of the service write to the volume at once. */
+export function declaresOverlap(file: FileModel, name: string, volume: string): boolean {
+  const service = file.services[name]
+  if (service?.order !== 'start-first') return false
+  const [sharing, written] = [sharingOf(service, file), writtenVolumes(service)]
+  return written.includes(volume) && written.every(each => sharing[each]?.shared)
+}
+
 /** Replicas have to say whether they share a local volume that only they mount. */
-function sharingOf(service: ServiceModel, file: FileModel): Record<string, object> {
+function sharingOf(service: ServiceModel, file: FileModel): Record<string, { shared: boolean }> {
   const { replicas, ports, volumes, isMember } = service
+  if (sharesData(service))
+    return Object.fromEntries(writtenVolumes(service).map(name => [name, { shared: true }]))
   if (replicas === 'global' || replicas < 2 || Object.values(ports).includes('host')) return {}
   const others = Object.values(file.services).filter(other => other !== service)
   const own = Object.keys(volumes).filter(

@@ -1,6 +1,7 @@
 // Watches a cluster from its nodes: which containers run, and where requests would go. It reads
 // only the messages that the nodes receive, and never the managers' store.
 import { meshPorts } from '../../agent/network/plan/balance.ts'
+import { isStartingEndpoint } from '../../agent/proxy/haproxy/plan/servers.ts'
 import { applyNetworks, NO_TABLES } from '../../agent/tables/tables.ts'
 import { EndpointState, PublishMode, type RouteEntry } from '../../proto/index.ts'
 import { addTo } from '../../runtime/collections.ts'
@@ -15,13 +16,20 @@ import { listeningPort } from './model.ts'
 /** The containers that answer at each working route and port, such as `port 8080`. */
 export type Served = ReadonlyMap<string, readonly Container[]>
 
+export interface Sample {
+  readonly atMs: number
+  readonly served: Served
+  /** The routes for which every node's proxy has a ready task, or holds requests for one. */
+  readonly expected: ReadonlySet<string>
+}
+
 /** What happened from just before a command until the cluster had settled. */
 export interface Observation {
   readonly startMs: number
   readonly endMs: number
   readonly containers: readonly Container[]
   /** One sample at the start, and one after every change. */
-  readonly samples: readonly { readonly atMs: number; readonly served: Served }[]
+  readonly samples: readonly Sample[]
   /** The nodes on which a container had written to each volume at the start. */
   readonly copies: ReadonlyMap<string, readonly string[]>
 }
@@ -30,7 +38,7 @@ export class Observer {
   readonly #cluster: SimulatedCluster
   readonly #containers: Containers
   readonly #tables: readonly NodeTables[]
-  #samples: Observation['samples'][number][] = []
+  #samples: Sample[] = []
   #isDue = false
 
   constructor(cluster: SimulatedCluster) {
@@ -44,7 +52,7 @@ export class Observer {
   begin(): () => Observation {
     const { clock, nodes } = this.#cluster
     const startMs = clock.now()
-    const samples = [{ atMs: startMs, served: this.#served() }]
+    const samples = [this.#sample()]
     this.#samples = samples
     const copies = new Map<string, string[]>()
     for (const { id, disk } of nodes)
@@ -71,8 +79,14 @@ export class Observer {
     const { clock } = this.#cluster
     clock.after(1, () => {
       this.#isDue = false
-      this.#samples.push({ atMs: clock.now(), served: this.#served() })
+      this.#samples.push(this.#sample())
     })
+  }
+
+  #sample(): Sample {
+    const served = this.#served()
+    const expected = this.#tables.map(it => it.expectedRoutes()).reduce((a, b) => a.intersection(b))
+    return { atMs: this.#cluster.clock.now(), served, expected }
   }
 
   /** A route or a mesh port must work on every node, and a host port on at least one. */
@@ -131,6 +145,17 @@ class NodeTables {
         addTo(found, `port ${published}`, { taskId, port: target })
       }
     return found
+  }
+
+  expectedRoutes(): ReadonlySet<string> {
+    const { ENDPOINT_READY, ENDPOINT_UNREPLACED } = EndpointState
+    const owners = meshMembers(this.#tables.networks, this.#node.id)
+      .endpoints.filter(
+        it => isStartingEndpoint(it) || [ENDPOINT_READY, ENDPOINT_UNREPLACED].includes(it.state),
+      )
+      .map(({ serviceId }) => serviceId)
+    const routes = [...this.#routes.values()].filter(({ ownerId }) => owners.includes(ownerId))
+    return new Set(routes.map(({ route }) => `route ${route?.host}`))
   }
 
   #readMessages(): void {

@@ -43,7 +43,16 @@ const MEMBER = { isMember: true }
 const ON_M = { networks: { m: 0 } }
 const CHECKED = { ...MEMBER, replicas: 2, hasHealthCheck: true, dependsOn: ['s1'] }
 
+const UPLOADS = { ...ROUTE, ...DATA, order: 'start-first', hasHealthCheck: true } as const
+
 const SEQUENCES: Record<string, readonly Step[]> = {
+  // Only the even versions have `shared: true`.
+  'two versions share a volume only while the file declares that': [
+    ...[1, 2, 4].map(version => aStep([{ ...UPLOADS, version }])),
+    aStep([{ ...UPLOADS, version: 6 }], 0, 's1'),
+    aStep([{ ...UPLOADS, version: 8 }], 1),
+    aStep([{ ...UPLOADS, version: 9 }], 1),
+  ],
   'a service that gives its route away is replaced later': [aStep([ROUTE, {}]), aStep([{}, ROUTE])],
   'a route moves from a service whose rollout waits for a dependency': [
     aStep([{ ...ROUTE, dependsOn: ['s3'] }, {}, {}]),

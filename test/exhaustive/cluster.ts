@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { Registry } from 'prom-client'
 import { leaderLoops } from '../../manager/leader-loops.ts'
-import type { LeaderLoop } from '../../manager/loops/loop.ts'
+import type { LeaderLoop } from '../../manager/controller/loop.ts'
 import { LEADER_METRICS } from '../../manager/metrics/instruments.ts'
 import { createMemoryStore } from '../../manager/state/store/memory-proposer.ts'
 import { make } from '../../proto/codec.ts'

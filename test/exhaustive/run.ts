@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { Task } from '../../proto/index.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { isDesired, stateName } from '../../services/model/task.ts'
+import { isDesired, stateName } from '../../services/task/task.ts'
 import { CAUSES, type CaseStage, type CauseScript } from './causes.ts'
 import { type EndExpectation, checkEnd } from './checks/end.ts'
 import { type ReportViolation, isDrained, isUp, labelOf, stateOf } from './checks/facts.ts'

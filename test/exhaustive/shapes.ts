@@ -6,6 +6,8 @@ import type { ServiceSketch } from './sketch.ts'
 export interface ServiceShape extends ServiceSketch {
   /** Two tasks of a slot must never run at the same time. */
   readonly isExclusive?: boolean
+  /** Two versions may use the data at once, so only an update overlaps, and it falls back. */
+  readonly sharesData?: boolean
   /** A task on a lost node can still write to the data, and nothing stops it. */
   readonly isUnfenced?: boolean
   /** A slot's data is on its node. */
@@ -47,6 +49,12 @@ export const SHAPES: Readonly<Record<string, ServiceShape>> = {
   'slow-restart': { restartDelayMs: 60_000, onlyCause: 'update' },
   volume: LOCAL,
   'volume-start-first': { ...LOCAL, startsFirst: true },
+  'shared-volume': {
+    mounts: [{ ...VOLUME, volumeShared: true }],
+    startsFirst: true,
+    hasLocalData: true,
+    sharesData: true,
+  },
   nfs: {
     mounts: [NFS],
     stopGraceMs: 180_000,

@@ -8,7 +8,7 @@ import {
   UpdateOrder,
   v1,
 } from '../../proto/index.ts'
-import { STACK_LABEL } from '../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../services/project/compose-project.ts'
 
 export interface ServiceSketch {
   readonly mode?: 'global' | 'replicatedJob' | 'globalJob'

@@ -2,7 +2,7 @@
 // Method: deploy with the real CLI to a simulated node, on which the second image exits.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 

@@ -2,7 +2,7 @@
 // Method: deploy with the real CLI to simulated nodes, with volumes on different nodes.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 

@@ -75,9 +75,9 @@ export class SimulatedBuilder {
       return this.publish(last, image.text)
     }
     const values = (flag: string): string[] => words.filter((_, i) => words[i - 1] === flag)
-    const bases = values('--build-context').map(
-      each => this.#find(each.split('://')[1] ?? '')?.text,
-    )
+    const bases = values('--build-context')
+      .filter(each => each.includes('://'))
+      .map(each => this.#find(each.split('://')[1] ?? '')?.text)
     const text = [...bases, readFileSync(join(last, 'source'), 'utf8')].join('+')
     const id = this.build(text, ...values('--tag'))
     this.builds.push(text)

@@ -82,5 +82,5 @@ t.test('a deploy does not wait for members that a failed restart holds up', asyn
   t.not(exit, 0)
   // Three more crashes take about 30 s, with random restart delays.
   t.ok(cluster.clock.now() - startMs < 45_000)
-  t.match(output, /Error: app_b .*waiting for app_a.1 of group bus/)
+  t.match(output, /Error: .*app_a.*\n(?: .*\n)* +app_b .*waiting for app_a.1 of group bus/)
 })

@@ -47,7 +47,7 @@ t.test('the printed commands undo a failed release, and then the rollback', asyn
   t.match(failed.output, /Took checkpoint \w{8} of stack revision 1 \(3MB/)
   t.match(
     failed.output,
-    'on the data; to roll back with data, run: skein stack rollback --with-data',
+    /on the data; to roll back with data, run: skein stack rollback --checkpoint \w{8} app\n/,
   )
   shop.write('two')
 
@@ -245,7 +245,8 @@ t.test(
 t.test('a deploy without its checkpoint changes nothing', async t => {
   const shop = await aShop(t)
   const { cluster } = shop
-  const marked = await cluster.deploy(withKey(2), '--fail-on', 'interruption')
+  const withNewDb = { 'compose.yml': withKey(2)['compose.yml'].replace('store:1', 'store:2') }
+  const marked = await cluster.deploy(withNewDb, '--fail-on', 'interruption')
   t.equal(marked.exit, Exit.MARKED)
   t.same((await shop.list()).checkpoints, [], '--fail-on comes first')
 
@@ -279,26 +280,6 @@ t.test('a deploy waits for its checkpoint while the managers are unavailable', a
       : listCheckpoints(request)
   Object.assign(control, { listCheckpoints: flaky })
   t.match(await cluster.deploy(withKey(2)), { exit: 0, output: 'Took checkpoint' })
-})
-
-t.test('a leader of 0.5 neither deploys without the checkpoint nor restores only code', async t => {
-  const { cluster } = await aShop(t)
-  await cluster.deploy(shopFile(2))
-  const { control } = cluster.api
-  const { deployStack, rollBackStack } = control
-  const earlier: Pick<typeof control, 'deployStack' | 'rollBackStack'> = {
-    deployStack: async ({ checkpointSettings: _ignored, ...request }) => ({
-      ...(await deployStack(request)),
-      marksSteps: false,
-    }),
-    rollBackStack: request => rollBackStack({ ...request, withData: false }),
-  }
-  Object.assign(control, earlier)
-  const rejected = { exit: Exit.FAILED, output: 'checkpoints require Skein 0.6' }
-  t.match(await cluster.deploy(withKey(3)), rejected)
-  t.match(await cluster.skein('stack', 'rollback', '--with-data', '--to=1', '-y', STACK), rejected)
-  const history = await cluster.skein('stack', 'history', '-q', STACK)
-  t.equal(history.output, '2\n1\n')
 })
 
 t.test(

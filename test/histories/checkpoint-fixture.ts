@@ -1,8 +1,8 @@
 // A simulated shop whose data is on two nodes, and the API calls that take and restore checkpoints.
 import type { Test } from 'tap'
 import type { Checkpoint, RollBackStackRequest } from '../../proto/index.ts'
-import { isBusy, isCopyName } from '../../services/model/checkpoint.ts'
-import { isServing } from '../../services/model/task.ts'
+import { isBusy, isCopyName } from '../../services/data/checkpoint.ts'
+import { isServing } from '../../services/task/task.ts'
 import { aCluster, type SimulatedCluster, STACK } from './cluster.ts'
 
 export const WATCHED_MS = 70_000

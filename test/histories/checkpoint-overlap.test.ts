@@ -1,6 +1,7 @@
 // Goal: a rollback with data changes only the stack's own, covered data when paths overlap.
 // Method: deploy with the real CLI to a simulated node, and read the scopes that the leader stores.
 import t, { type Test } from 'tap'
+import { readRun } from '../../services/docker/containers/read-run.ts'
 import { aCluster, STACK } from './cluster.ts'
 
 async function aStack(t: Test, mounts: string, exclude = '', isRemote = false) {
@@ -72,6 +73,18 @@ for (const [where, options] of [
     t.match(await stack.take(), './data (shared with another stack or service)')
     t.strictSame(stack.scopes(), [])
   })
+
+t.test('a path is not reverted if a standalone container writes to it', async t => {
+  const { cluster, ...stack } = await aStack(t, '"./data:/data"')
+  await stack.take()
+  const run = readRun({ Image: 'site:1', HostConfig: { Binds: [`${cluster.project}/data:/x`] } })
+  const engineConfig = Buffer.from(JSON.stringify(run.config))
+  const spec = { ...run.spec, annotations: { name: 'box', labels: {} }, engineConfig }
+  await cluster.during(cluster.api.control.createContainer({ spec }))
+  await cluster.run(5_000)
+  t.match((await stack.rollBack()).output, 'a standalone container can write to ./data')
+  t.match(await stack.take(), './data (shared with another stack or service)')
+})
 
 t.test('a read-only mount of a parent directory changes nothing', async t => {
   const stack = await aStack(t, '"./data:/data"')

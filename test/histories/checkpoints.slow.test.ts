@@ -1,12 +1,12 @@
 // Goal: a checkpoint covers a stack's local data, and a rollback restores code and data together.
 // Method: deploy with the real CLI to simulated nodes, and call the control API.
 import t from 'tap'
-import { expiredCheckpoints, SPARED_MS } from '../../manager/workloads/checkpoints/retention.ts'
+import { expiredCheckpoints, SPARED_MS } from '../../manager/data/checkpoints/retention.ts'
 import { make } from '../../proto/codec.ts'
 import { TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { isSetAside } from '../../services/model/checkpoint.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { isSetAside } from '../../services/data/checkpoint.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { aShop, type Shop, shopFile, WATCHED_MS } from './checkpoint-fixture.ts'
 import { aCluster, STACK } from './cluster.ts'
 
@@ -224,6 +224,11 @@ t.test('a rollback that is stopping waits for an absent node, but not for a lost
     await shop.settle()
     t.same(shop.read(), all(isLost ? 'written by 2' : 'one'))
     t.match((await shop.list()).checkpoints[0]?.error, isLost ? /n2, which is not available/ : /^$/)
+    if (!isLost) continue
+    const list = async (...flags: string[]) =>
+      (await cluster.skein('stack', 'checkpoints', ...flags, STACK)).output
+    t.equal((await list('--format', '{{.State}}:{{.Problem}}')).trim(), 'ready:')
+    t.match(await list(), /last rollback .* did not finish.* at that time: app_db is on node n2/)
   }
 })
 
@@ -403,12 +408,6 @@ t.test('a node that returns deletes the copies that have expired meanwhile', asy
   cluster.connect('n2')
   await cluster.run(10_000)
   t.same(shop.copies(), [])
-})
-
-t.test('no checkpoint is stored while a manager runs 0.5', async t => {
-  const shop = await aShop(t)
-  await describeNode(shop, 'n3', { skeinVersion: '0.5.0' })
-  await t.rejects(shop.take(), /manager n3 runs Skein 0.5.0; run: skein upgrade/)
 })
 
 t.test('undoing a rollback restores the code that was serving after a fallback', async t => {

@@ -1,6 +1,7 @@
 // Runs the real CLI on a simulated machine.
 import { readFileSync } from 'node:fs'
 import type { Api } from '../../cli/connection.ts'
+import type { Attempt, ShowOptions } from '../../cli/context.ts'
 import { findPath } from '../../cli/find-path.ts'
 import { run } from '../../cli/run.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -15,7 +16,11 @@ export interface CommandResult {
   readonly output: string
 }
 
-export type ShowProgram = (name: string, words: readonly string[]) => Promise<void>
+export type ShowProgram = (
+  name: string,
+  words: readonly string[],
+  options: ShowOptions,
+) => Promise<void>
 
 interface ClientMachine {
   readonly disk: Disk
@@ -23,12 +28,13 @@ interface ClientMachine {
   readonly clock: Clock
   readonly interrupt?: AbortSignal
   readonly showProgram?: ShowProgram | undefined
+  readonly attempt?: Attempt | undefined
   readonly ask?: (() => Promise<string>) | undefined
 }
 
 export async function runCli(
   argv: readonly string[],
-  { disk, api, clock, interrupt, showProgram, ask }: ClientMachine,
+  { disk, api, clock, interrupt, showProgram, ask, attempt }: ClientMachine,
 ): Promise<CommandResult> {
   let output = ''
   const sink = { write: (text: string) => void (output += text), isTty: false, columns: 200 }
@@ -51,6 +57,7 @@ export async function runCli(
     writePrivateFile: async () => undefined,
     runProgram: missing,
     showProgram: showProgram ?? missing,
+    ...(attempt && { attempt }),
     ask: ask ?? (async () => undefined),
     connect: async () => api,
   })

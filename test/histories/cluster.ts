@@ -10,6 +10,7 @@ import { make } from '../../proto/codec.ts'
 import { type DeployStackResponse, NodeRole, v1 } from '../../proto/index.ts'
 import { SECOND, World } from '../manager/world.ts'
 import { simulatedApi } from './api.ts'
+import type { Attempt } from '../../cli/context.ts'
 import { type CommandResult, type ShowProgram, runCli } from './client.ts'
 import { writeFile } from './corpus.ts'
 import { Disk } from './disk.ts'
@@ -44,6 +45,8 @@ export class SimulatedCluster extends World {
   credentialId = ''
   /** Simulates the programs on the client. By default, none is installed. */
   showProgram: ShowProgram | undefined
+  /** Set to run commands as a Git link does. */
+  attempt: Attempt | undefined
   /** Answers the CLI's prompts. By default, the client has no terminal. */
   ask: (() => Promise<string>) | undefined
   readonly #time = new VirtualTime(this.clock)
@@ -88,19 +91,28 @@ export class SimulatedCluster extends World {
 
   /** Runs a command. Files must be given by absolute paths below `root`. */
   async skein(...argv: readonly string[]): Promise<CommandResult> {
-    const { clientDisk: disk, api, interrupt, showProgram, ask } = this
-    const machine = { disk, api, interrupt, showProgram, ask, clock: this.#time.clientClock() }
+    const { clientDisk: disk, api, interrupt, showProgram, ask, attempt } = this
+    const machine = {
+      disk,
+      api,
+      interrupt,
+      showProgram,
+      ask,
+      attempt,
+      clock: this.#time.clientClock(),
+    }
     const { exit, output } = await this.#time.during(runCli(argv, machine))
     return { exit, output: output.replaceAll(this.root, '/srv') }
   }
 
-  /** Writes the files, and runs `skein deploy` for the project's compose.yml. */
+  /** Writes the files, and runs `skein deploy --verbose` for the project's compose.yml. */
   deploy(
     files: Readonly<Record<string, string>>,
     ...flags: readonly string[]
   ): Promise<CommandResult> {
     this.write(files)
-    return this.skein('deploy', '--name', STACK, '-f', join(this.project, 'compose.yml'), ...flags)
+    const file = join(this.project, 'compose.yml')
+    return this.skein('deploy', '--verbose', '--name', STACK, '-f', file, ...flags)
   }
 
   /** Runs a client of `api`. No time passes while it loads modules or reads files. */

@@ -2,7 +2,7 @@
 // Method: change the simulated cluster while the real CLI waits at its prompt.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { aCluster, type SimulatedCluster } from './cluster.ts'
 
 const STALE = {

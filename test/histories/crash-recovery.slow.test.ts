@@ -2,7 +2,7 @@
 // Method: run the real CLI against simulated nodes, whose agents kill tasks that are not spared.
 import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'
-import { holdsResources } from '../../services/model/task.ts'
+import { holdsResources } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 

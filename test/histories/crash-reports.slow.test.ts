@@ -2,7 +2,7 @@
 // Method: deploy with the real CLI on simulated nodes, end tasks, and read the reports.
 import t from 'tap'
 import { TaskState } from '../../proto/index.ts'
-import { isRunningAsDesired } from '../../services/model/task.ts'
+import { isRunningAsDesired } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster, type SimulatedCluster } from './cluster.ts'
 

@@ -32,6 +32,6 @@ for (const [name, ...flags] of [['site'], ['renamed', '--prune', '--atomic']] as
     }
     const { exit, output } = await cluster.deploy(file(name, 2), '--timeout', '150s', ...flags)
     t.not(exit, 0)
-    t.notMatch(output, /dependency was unavailable/)
+    t.notMatch(output, /retrying, because/)
     t.ok(crashes <= 3, `${crashes} crashes`)
   })

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { findPath } from '../../cli/find-path.ts'
 import { type Mount, MountType, type SeedEntry } from '../../proto/index.ts'
-import { isWithin } from '../../services/model/host-path.ts'
-import { FILE_LABEL } from '../../services/model/project-path.ts'
+import { isWithin } from '../../services/data/host-path.ts'
+import { FILE_LABEL } from '../../services/project/project-path.ts'
 
 export const SYSTEM_FILES =
   /^\/etc\/(localtime|timezone|hostname|hosts|machine-id|passwd|group|resolv\.conf)$/

@@ -2,9 +2,9 @@
 // leaves the volumes that only containers outside the cluster use.
 // Method: run the real CLI against simulated nodes.
 import t, { type Test } from 'tap'
-import { mountedVolumes } from '../../manager/data/volumes/mounted.ts'
 import { NodeAvailability } from '../../proto/index.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { mountedVolumes } from '../../services/data/selections.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { aCluster } from './cluster.ts'
 
 const bus = (shared: string, more = '') => ({
@@ -45,7 +45,7 @@ t.test('the advised lines untie them', async t => {
   const tasks = cluster.store.view(tx => tx.list('task')).filter(isDesired)
   t.same(
     tasks
-      .flatMap(mountedVolumes)
+      .flatMap(task => mountedVolumes(task))
       .map(({ name }) => name)
       .sort(),
     ['app_d1', 'app_d2', 'app_d3'],

@@ -2,14 +2,13 @@
 // Method: deploy with the real CLI to a simulated node, on which an image changes its volume and
 // then crashes. The records of 0.6 are written to the store, and converted as by a new leader.
 import t, { type Test } from 'tap'
-import { needsConversion } from '../../manager/upgrade/convert.ts'
-import { convertServiceCopies } from '../../manager/upgrade/service-restores.ts'
-import { holdVolumes, restoreTargets } from '../../manager/workloads/checkpoints/targets.ts'
+import { convertServiceCopies, hasServiceCopies } from '../../manager/upgrade/service-restores.ts'
+import { holdVolumes, restoreTargets } from '../../manager/data/checkpoints/targets.ts'
 import { make } from '../../proto/codec.ts'
 import { type Checkpoint, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { copyName } from '../../services/model/checkpoint.ts'
-import { isRunnable, isServing } from '../../services/model/task.ts'
+import { copyName } from '../../services/data/checkpoint.ts'
+import { isRunnable, isServing } from '../../services/task/task.ts'
 import { aCluster, STACK } from './cluster.ts'
 
 const { Cause, State } = v1.Checkpoint
@@ -83,9 +82,9 @@ async function aFailedRelease(t: Test) {
         }
         if (isRolledBack) tx.update('service', { ...service, spec: service.workingSpec ?? null })
         tx.update('stack', { ...stack, checkpoints: [...stack.checkpoints, copy] })
-        t.ok(needsConversion(tx))
+        t.ok(hasServiceCopies(tx))
         convertServiceCopies(tx)
-        t.notOk(needsConversion(tx))
+        t.notOk(hasServiceCopies(tx))
       })
       await cluster.during(change)
       await cluster.run(30_000)

@@ -43,20 +43,25 @@ async function aLostNode(
 for (const [backUp, restore] of [
   ['volume backup app_data', 'volume restore app_data --force --detach'],
   ['stack backup app', 'stack restore app --force --yes --detach'],
+  ['volume backup app_data --live', 'volume restore app_data --force --detach'],
+  ['stack backup app --live', 'stack restore app --force --yes --detach'],
 ] as const)
   for (const [choice, value] of ['good', 'torn'].entries())
-    t.test(`${restore} needs --snapshot, which selects the ${value} backup`, async t => {
-      const { cluster, restored } = await aLostNode(t, [backUp])
-      const run = (...flags: string[]) => cluster.skein(...restore.split(' '), ...flags)
-      const [latest, timed] = [await run(), await run('--at', '1s')]
-      for (const result of [latest, timed])
-        t.match(result, { exit: 1, output: /may be inconsistent/ })
-      t.equal(restored(), undefined)
-      const ids = latest.output.match(/(?<=--snapshot )\w+/g) ?? []
-      t.match(await run('--snapshot', ids[choice] ?? ''), { exit: 0 })
-      await cluster.run(MINUTE)
-      t.equal(restored(), value)
-    })
+    t.test(
+      `after ${backUp}, a restore needs --snapshot, which selects the ${value} backup`,
+      async t => {
+        const { cluster, restored } = await aLostNode(t, [backUp])
+        const run = (...flags: string[]) => cluster.skein(...restore.split(' '), ...flags)
+        const [latest, timed] = [await run(), await run('--at', '1s')]
+        for (const result of [latest, timed])
+          t.match(result, { exit: 1, output: /may be inconsistent/ })
+        t.equal(restored(), undefined)
+        const ids = latest.output.match(/(?<=--snapshot )\w+/g) ?? []
+        t.match(await run('--snapshot', ids[choice] ?? ''), { exit: 0 })
+        await cluster.run(MINUTE)
+        t.equal(restored(), value)
+      },
+    )
 
 t.test("a restore does not bring along another volume's inconsistent backup", async t => {
   const lines = ['volume backup app_data --every 24h', 'volume backup app_log --every 48h']

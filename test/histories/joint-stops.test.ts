@@ -2,7 +2,7 @@
 // Method: deploy with the real CLI to simulated nodes, whose pulls can be slow or fail.
 import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isActive } from '../../services/model/task.ts'
+import { isActive } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster, type SimulatedCluster } from './cluster.ts'
 
@@ -19,25 +19,6 @@ volumes: { data: { driver_opts: { type: nfs, o: addr=files, device: ":/v${versio
 }
 
 const imageOf = ({ spec }: Task): string => spec?.container?.image ?? ''
-
-const downgradeManager = ({ store }: SimulatedCluster) =>
-  store.update(tx => {
-    const node = tx.resolve('node', 'n3')
-    const description = node.description && { ...node.description, skeinVersion: '0.5.0' }
-    tx.update('node', { ...node, description })
-  })
-
-t.test('a change of mode is rejected while a manager runs 0.5', async t => {
-  const cluster = await aCluster(t)
-  const file = (mode: string) => ({
-    'compose.yml': `services: { web: { image: "web:1", deploy: { mode: ${mode} } } }`,
-  })
-  await cluster.deploy(file('global'))
-  await downgradeManager(cluster)
-  const { exit, output } = await cluster.deploy(file('replicated'))
-  t.not(exit, 0)
-  t.match(output, /web: its mode can change only once every manager runs 0\.6/)
-})
 
 t.test('the plan says that a joint stop takes down a whole group', async t => {
   const cluster = await aCluster(t)
@@ -80,14 +61,6 @@ for (const [edit, file] of Object.entries(EDITS)) {
     t.equal(fixed.exit, 0)
     t.match(fixed.output, /app_db[^=~]*stop-first, because \w+ \w+ is created again/)
     t.same([ids().length, ids().filter(id => before.includes(id)), serviceCount()], [3, [], 3])
-  })
-
-  t.test(`${edit}: nothing stops while a manager runs 0.5`, async t => {
-    const { cluster, deploy } = await aStack(t)
-    await downgradeManager(cluster)
-    const { output } = await deploy('web:1', 2, '--dry-run')
-    t.match(output, /upgrade manager n3, which runs 0\.5\.0|driver_opts in the file are not in/)
-    t.notMatch(output, /created again/)
   })
 
   t.test(`${edit}: a slow pull is a wait, during which the old tasks serve`, async t => {

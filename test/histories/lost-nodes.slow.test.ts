@@ -4,10 +4,11 @@
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
 import { TaskState, v1 } from '../../proto/index.ts'
-import { setAsideFrom } from '../../services/model/set-aside.ts'
-import { isDesired, observedState } from '../../services/model/task.ts'
+import { setAsideFrom } from '../../services/data/set-aside.ts'
+import { isDesired, observedState } from '../../services/task/task.ts'
 import { aDescription } from '../manager/fake-agent.ts'
 import { aTaskSpec, SECOND } from '../manager/world.ts'
+import { addBackupSecret, BACKUP_SECRET } from '../support/backup-secret.ts'
 import { aCluster } from './cluster.ts'
 
 const PGDATA = '/var/lib/postgresql/data'
@@ -113,6 +114,40 @@ for (const isRemoved of [false, true])
       [['n1'], replacement, [`${volume} app_db.1:${PGDATA} on n2`]],
     )
   })
+
+/** Restores a database's named volume on n1, while its anonymous one is on the lost node n2. */
+async function restoredWithoutItsAnonymousVolume(t: Test) {
+  const rig = await onWorker(t, { ...POSTGRES, volumes: ['data:/uploads'] })
+  const { cluster, setPower, nodes } = rig
+  const repositories = new Map()
+  for (const node of cluster.nodes) node.backups.repositories = repositories
+  await addBackupSecret(cluster.store)
+  const bucket = ['--to', 's3://backups/app', '--secret', BACKUP_SECRET]
+  t.match(await cluster.skein('volume', 'backup', 'app_data', ...bucket), { exit: 0 })
+  await setPower(false)
+  const { output } = await cluster.skein('volume', 'restore', 'app_data', '--force')
+  t.match(output, `app_db.1 keeps waiting for its anonymous volume at ${PGDATA}`)
+  await cluster.run(60 * SECOND)
+  t.strictSame(nodes(), [])
+  return rig
+}
+
+t.test('after a restore, an anonymous volume follows when its node returns', async t => {
+  const { cluster, setPower, nodes, volumes, volume } = await restoredWithoutItsAnonymousVolume(t)
+  await setPower(true)
+  await cluster.run(60 * SECOND)
+  t.strictSame([nodes(), volumes()], [['n1'], [volume]])
+})
+
+t.test('after a restore, only the user gives up an anonymous volume', async t => {
+  const { cluster, nodes, volume, setAside } = await restoredWithoutItsAnonymousVolume(t)
+  t.match((await cluster.skein('why', 'app_db')).output, 'skein service replace app_db.1')
+  t.match(await cluster.skein('service', 'replace', '--yes', 'app_db.1'), { exit: 0 })
+  await cluster.run(10 * SECOND)
+  t.strictSame([nodes(), setAside()], [['n1'], [`${volume} app_db.1:${PGDATA} on n2`]])
+  const [restored] = cluster.store.view(tx => tx.byName('volume', 'app_data'))
+  t.match(restored, { dataRestored: true, copies: [{ nodeId: 'n1' }] })
+})
 
 t.test('a preferred volume is given up, and set aside', async t => {
   const db = { ...CACHE, 'x-skein': { volumes: { '/cache': { locality: 'preferred' } } } }

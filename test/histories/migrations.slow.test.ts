@@ -2,7 +2,7 @@
 // Method: run the real CLI against simulated nodes, whose migrations end as the test has scripted.
 import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isRunningAsDesired } from '../../services/model/task.ts'
+import { isRunningAsDesired } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 

@@ -13,8 +13,10 @@ import { errorFrame } from '../../proto/status.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { lacksPassword } from '../../services/model/backup-password.ts'
-import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
+import { lacksPassword } from '../../services/backup/password.ts'
+import { isCopyName } from '../../services/data/checkpoint.ts'
+import { SET_ASIDE_LABEL, setAsideName } from '../../services/data/set-aside.ts'
+import { WORKSPACE_PREFIX } from '../../services/data/workspace-volume.ts'
 import type { Disk } from './disk.ts'
 import { sha256 } from './node-requests.ts'
 
@@ -122,6 +124,12 @@ export class SimulatedBackups {
     )
     if (!found) throw new StatusError('NotFound', `no backup ${restore.snapshot}`)
     this.#workspaces.set(moveId, { content: found.content, isSwapped: false })
+    // A sealed copy stages its backups where a checkpoint's step finds them.
+    const staging = WORKSPACE_PREFIX + moveId
+    if (isCopyName(staging)) {
+      this.#disk.volume(staging).isWritten = true
+      this.#disk.contents.set(staging, found.content)
+    }
     if (step === v1.RestoreOrder.Step.CREATE) this.#exchange(volume, moveId)
     return { snapshot: found.id }
   }

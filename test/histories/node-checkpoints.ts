@@ -10,7 +10,7 @@ import {
 import { errorFrame } from '../../proto/status.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { SET_ASIDE_LABEL } from '../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL } from '../../services/data/set-aside.ts'
 import type { Disk } from './disk.ts'
 
 const { Step } = v1.CheckpointOrder
@@ -52,12 +52,14 @@ export class SimulatedCheckpoints {
     this.steps.push(name)
     this.onStep(name)
     const bytes: Record<string, number> = {}
-    for (const source of sources) {
+    for (const source of step === Step.MEASURE ? [] : sources) {
       if (step === Step.VERIFY) this.#verify(source)
       else if (step === Step.EXCHANGE) this.#exchange(source)
       else if (step === Step.REVERT) this.#revert(source)
       else if (step === Step.SET_ASIDE) this.#setAside(source)
       else if (step === Step.REMOVE) this.#remove(source.copy)
+      else if (step === Step.PLACE) this.#place(source)
+      else if (step === Step.DELETE) this.#delete(source)
       else if (source.directory || this.#disk.volumes.has(source.volume)) {
         this.#put(source.copy, source.directory || source.volume)
         bytes[source.copy] = COPY_BYTES
@@ -91,6 +93,26 @@ export class SimulatedCheckpoints {
     this.#require(copy)
     this.#put(aside, copy, { [SET_ASIDE_LABEL]: volume })
     this.#remove(copy)
+  }
+
+  #place(source: CheckpointSource): void {
+    const { volume, copy, labels } = source
+    if (this.#hasLabels(source)) return
+    if (this.#disk.volumes.has(volume))
+      throw new StatusError('FailedPrecondition', `the node already has a volume named ${volume}`)
+    this.#require(copy)
+    this.#put(volume, copy, labels)
+    this.#disk.contents.delete(copy)
+  }
+
+  #delete(source: CheckpointSource): void {
+    this.#remove(source.copy)
+    if (this.#hasLabels(source)) this.#remove(source.volume)
+  }
+
+  #hasLabels({ volume, labels }: CheckpointSource): boolean {
+    const found = this.#disk.volumes.get(volume)?.labels
+    return found !== undefined && Object.entries(labels).every(([key, text]) => found[key] === text)
   }
 
   #put(to: string, from: string, labels = {}): void {

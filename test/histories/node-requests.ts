@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { InitOf } from '../../proto/codec.ts'
 import { type SeedEntry, type StreamRequest, v1, type VolumeOrder } from '../../proto/index.ts'
 import { grpcCode } from '../../runtime/errors.ts'
-import { SET_ASIDE_LABEL, setAsideName } from '../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL, setAsideName } from '../../services/data/set-aside.ts'
 import type { Disk } from './disk.ts'
 
 type Frame = InitOf<typeof v1.StreamFrame>

@@ -1,8 +1,8 @@
 // Runs a deploy on a simulated cluster, and establishes from the store how it ended.
 import { type Service, type StackStep, TaskState, UpdateState } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isDesired, observedState, taskName } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isDesired, observedState, taskName } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import type { CommandResult } from './client.ts'
 import { type SimulatedCluster, STACK } from './cluster.ts'

@@ -8,13 +8,13 @@ import { DatabaseGuard } from '../../agent/executor/docker/database-guard.ts'
 import { ABSENT } from '../../agent/executor/types.ts'
 import { writersOf } from '../../agent/task/database-users.ts'
 import { make } from '../../proto/codec.ts'
-import { NodeRole, type Task, TaskState, v1 } from '../../proto/index.ts'
+import { type Task, TaskState, v1 } from '../../proto/index.ts'
 import { systemPinDirectory } from '../../runtime/pinned-file.ts'
-import { hidden } from '../../services/fields/field.ts'
-import { SERVICE_SPEC } from '../../services/fields/specs.ts'
-import { isActive } from '../../services/model/task.ts'
+import { hidden } from '../../services/permissions/field.ts'
+import { SERVICE_SPEC } from '../../services/permissions/specs.ts'
+import { isActive } from '../../services/task/task.ts'
 import { aCluster, type ClusterOptions } from './cluster.ts'
-import { withStepImages } from '../../services/model/pre-start.ts'
+import { withStepImages } from '../../services/release/pre-start.ts'
 
 const CHOWN = { image: 'tools:1', command: 'chown' }
 
@@ -178,23 +178,6 @@ t.test('jobs and global services have steps too', async t => {
   }
 })
 
-t.test('an earlier release neither skips a step nor runs one', async t => {
-  const { cluster, take } = await observedCluster(t, { nodes: [{}, { isWorker: true }] })
-  const setOld = (role: NodeRole): Promise<unknown> =>
-    cluster.store.update(tx => {
-      const node = tx.resolve('node', 'n2')
-      const description = make(v1.NodeDescription, { ...node.description, skeinVersion: '0.5.0' })
-      tx.update('node', { ...node, role, description })
-    })
-  await setOld(NodeRole.MANAGER)
-  t.match((await cluster.deploy(file())).output, /pre_start requires .* upgrade manager n2/)
-  t.strictSame(take(), [])
-  await setOld(NodeRole.WORKER)
-  const onOld = { deploy: { placement: { constraints: ['node.hostname==n2'] } } }
-  const { output } = await cluster.deploy(file(onOld), '--timeout', '20s')
-  t.match(output, 'Skein is too old for pre_start')
-})
-
 t.test("a step is pulled with the login for its own image's registry", async t => {
   const { cluster, take } = await observedCluster(t)
   const pre_start = [{ image: 'one.example/tool', command: 'a' }, { image: 'two.example/tool' }]
@@ -222,10 +205,10 @@ t.test('an override adds only the steps that are new', async t => {
   t.strictSame(commands(), ['db', 'chown', 'migrate', 'seed', 'serve'])
 })
 
-t.test('the proposed "jobs" section is rejected with the key to use', async t => {
+t.test('a job without a trigger is rejected with the keys to use', async t => {
   const cluster = await aCluster(t)
   const text = 'services: { a: { image: a } }\njobs: { b: { image: b } }'
-  t.match((await cluster.deploy({ 'compose.yml': text })).output, /jobs: .*x-skein\.schedule/)
+  t.match((await cluster.deploy({ 'compose.yml': text })).output, /jobs\.b: .*triggers\.manual/)
 })
 
 t.test('authorization sees every field of a step', async t => {

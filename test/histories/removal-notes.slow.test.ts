@@ -50,3 +50,24 @@ for (const [kind, settings, count] of [
     const { output } = await cluster.skein('volume', 'ls', '--set-aside')
     t.equal(output.match(/app_work\.1:\/out/g)?.length ?? 0, count)
   })
+
+t.test('a job outside a stack sets aside its anonymous volume', async t => {
+  const cluster = await aCluster(t, { nodes: [{}] })
+  const flags = ['--name', 'work', '--mode', 'replicated-job', '--mount', 'type=volume,dst=/out']
+  await cluster.skein('service', 'create', '--detach', ...flags, 'tool:1')
+  await cluster.run(60_000)
+  t.match((await cluster.skein('volume', 'ls', '--set-aside')).output, 'work.1:/out')
+})
+
+t.test("a one-off command sets aside its own anonymous volume, but not its service's", async t => {
+  const cluster = await aCluster(t, { nodes: [{}] })
+  const web = { image: 'site:1', volumes: ['/kept'] }
+  const tool = { image: 'tool:1', volumes: ['/out'], deploy: { replicas: 0 } }
+  await cluster.deploy(compose({ web, tool }))
+  for (const service of ['app_web', 'app_tool'])
+    t.match(await cluster.skein('run', '--detach', service, 'true'), { exit: 0 })
+  await cluster.run(60_000)
+  const { output } = await cluster.skein('volume', 'ls', '--set-aside')
+  t.match(output, ':/out')
+  t.notMatch(output, ':/kept')
+})

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
 import { CredentialKind, v1 } from '../../proto/index.ts'
-import { UNUSED_BACKUP_DAYS } from '../../services/model/backup-holders.ts'
+import { UNUSED_BACKUP_DAYS } from '../../services/backup/holders.ts'
 import { aCluster, STACK } from './cluster.ts'
 import type { Repositories } from './node-backups.ts'
 

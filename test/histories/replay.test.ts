@@ -11,12 +11,18 @@ import { differences, snapshot } from './snapshot.ts'
 const web = (fields: string): string => `services: { web: { ${fields} } }`
 const mounting = (mount: string): string => web(`image: "web:1", volumes: ["${mount}"]`)
 
-async function verdicts(t: Test, files: string[], options?: ReplayOptions): Promise<string[]> {
+async function verdicts(
+  t: Test,
+  files: string[],
+  options?: ReplayOptions,
+  site: (version: number) => Record<string, string> = () => ({ 'index.html': 'hello' }),
+): Promise<string[]> {
   const directory = mkdtempSync(join(tmpdir(), 'skein-history-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   for (const [index, text] of files.entries()) {
     writeFile(join(directory, `${index}/compose.yml`), text)
-    writeFile(join(directory, `${index}/site/index.html`), 'hello')
+    for (const [name, content] of Object.entries(site(index)))
+      writeFile(join(directory, `${index}/site/${name}`), content)
   }
   const found: string[] = []
   for (const history of readHistories(directory))
@@ -43,6 +49,12 @@ for (const isRemote of [false, true])
 
 t.test('replays only the selected transitions', async t => {
   t.same(await verdicts(t, HISTORY, { only: /\/1$/ }), ['0 to 1: same'])
+})
+
+t.test('syncs each edited file that a deploy has skipped', async t => {
+  const files = [mounting('./site:/site'), mounting('./site:/site')]
+  const site = (version: number) => ({ 'a.ini': `${version}`, 'b c.ini': `${version}` })
+  t.same(await verdicts(t, files, { isRemote: true }, site), ['0 to 1: synced'])
 })
 
 t.test('existing data explains a mount only if a container could write to it', async t => {

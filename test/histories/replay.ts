@@ -11,6 +11,7 @@ export const ACCEPTABLE = [
   'same',
   'existing-data',
   'forced',
+  'synced',
   'blocked',
   'rejected-also-fresh',
   'stuck-also-fresh',
@@ -82,7 +83,10 @@ export async function* replay(
   await running?.cluster.close()
 }
 
-/** Deploys, with `--force` if a rejection names it, and returns `all` differences from `reference`. */
+/**
+ * Deploys, with `--force` or `--sync` if the error suggests it, and returns `all` differences from
+ * `reference`.
+ */
 export async function judge(
   running: Omit<Running, 'version'>,
   deploy: (...flags: readonly string[]) => Promise<Outcome>,
@@ -94,7 +98,13 @@ export async function judge(
   const previous = snapshot(cluster)
   const first = await deploy()
   const isForced = first.state === 'rejected' && /--force\b/.test(first.output)
-  const result = isForced ? await deploy('--force') : first
+  const flags = isForced ? ['--force'] : []
+  const unsynced = isForced ? await deploy(...flags) : first
+  let result = unsynced
+  for (let file = fileToSync(result); file && !flags.includes(file); file = fileToSync(result)) {
+    flags.push('--sync', file)
+    result = await deploy(...flags)
+  }
   if (result.state !== 'converged')
     return { verdict: failureOf(result.state, fresh), why: result.why, result, all: [] }
 
@@ -111,8 +121,15 @@ export async function judge(
   if (wrong.length > 0)
     return { verdict: 'history-dependent', why: wrong.map(describe), result, all }
   if (isForced) return { verdict: 'forced', why: first.why, result, all }
+  if (result !== unsynced) return { verdict: 'synced', why: unsynced.why, result, all }
   const why = [...new Set(added.map(each => `${explained(each)}: ${each.object}`))]
   return { verdict: added.length > 0 ? 'existing-data' : 'same', why, result, all }
+}
+
+/** Returns the file that the error says to sync, if skipped edits are the deploy's only fault. */
+function fileToSync({ why: [error = '', advice = ''] }: Outcome): string | undefined {
+  if (!error.startsWith('Error: your changes to ')) return undefined
+  return /deploy with --sync '?(.+?)'?$/.exec(advice)?.[1]
 }
 
 function isKeptOrder({ object, field, value }: Difference, previous: Snapshot): boolean {
@@ -138,7 +155,10 @@ async function deployVersion(
   return deployOutcome(cluster, [...files, ...flags])
 }
 
-async function createExternal(cluster: SimulatedCluster, { external }: Version): Promise<void> {
+export async function createExternal(
+  cluster: SimulatedCluster,
+  { external }: Pick<Version, 'external'>,
+): Promise<void> {
   const { volumes = [], networks = [], secrets = [], configs = [] } = external ?? {}
   const { control } = cluster.api
   const lacks = (kind: 'volume' | 'network' | 'secret' | 'config') => (name: string) =>
@@ -156,7 +176,9 @@ async function createExternal(cluster: SimulatedCluster, { external }: Version):
 }
 
 /** Returns three nodes whose roles, host names and labels satisfy the history's constraints. */
-function nodesFor(versions: readonly Version[]): readonly NodeOptions[] {
+export function nodesFor(
+  versions: readonly Pick<Version, 'constraints' | 'volumeDrivers'>[],
+): readonly NodeOptions[] {
   const constraints = [...new Set(versions.flatMap(version => version.constraints ?? []))]
   const volumeDrivers = [...new Set(versions.flatMap(version => version.volumeDrivers ?? []))]
   const hostnames = constraints.flatMap(

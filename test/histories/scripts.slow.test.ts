@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { TaskState } from '../../proto/index.ts'
 import { STACK_LABEL } from '../../services/compose/stack.ts'
-import { observedState } from '../../services/model/task.ts'
+import { observedState } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 

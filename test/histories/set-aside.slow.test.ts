@@ -3,8 +3,8 @@
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
 import { CredentialKind, type Task, TaskState, v1 } from '../../proto/index.ts'
-import { isCopyName } from '../../services/model/checkpoint.ts'
-import { observedState } from '../../services/model/task.ts'
+import { isCopyName } from '../../services/data/checkpoint.ts'
+import { observedState } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { addBadReleases } from '../manual/situations/releases.ts'
 import { aCluster } from './cluster.ts'
@@ -192,6 +192,24 @@ t.test("a stack's restore keeps or discards, and volumes return together", async
   t.strictSame([app.read(), app.read('app_wal')], ['new', 'new'])
 })
 
+t.test("a restore of set-aside data lists the stack's data that it leaves out", async t => {
+  const app = await observed(t)
+  const web = { image: 'site:1', volumes: ['media:/media'] }
+  await app.cluster.deploy(file({ db: DB, web }, { volumes: { data: {}, media: {} } }))
+  await app.cluster.run(2 * MINUTE)
+  await app.succeed('stack checkpoint app')
+  const [, taken] = /^(\w{8}) /m.exec(await app.succeed('stack checkpoints app')) ?? []
+  const rolledBack = await app.succeed(`stack rollback --yes --checkpoint ${taken} app`)
+  const [, id] = /set aside as checkpoint (\w+)/.exec(rolledBack) ?? []
+  await app.cluster.run(2 * MINUTE)
+  const warning = 'are not restored, and may not match the restored data: app_data'
+  const first = await app.succeed(`volume restore --set-aside app_media-before-${id}`)
+  t.match(first, new RegExp(`${warning}; .*skein stack rollback --checkpoint ${id} app`))
+  await app.cluster.run(2 * MINUTE)
+  const [undo = ''] = /volume restore --set-aside \S+/.exec(first) ?? []
+  t.match(await app.succeed(undo), `${warning}\n`)
+})
+
 t.test('the directory that a restore leaves is listed, and can be restored', async t => {
   const app = await observed(t)
   await app.cluster.deploy(file({ db: { ...DB, volumes: ['./data:/data'] } }))
@@ -351,6 +369,21 @@ t.test('what a rollback set aside of an anonymous volume returns to the new slot
   await app.cluster.deploy(files)
   await app.succeed(restore)
   t.equal(app.read(anonymous()), 'orders')
+})
+
+t.test('the undo of a rollback that brought a service back sets its volume aside', async t => {
+  const app = await observed(t)
+  await app.cluster.deploy(file({ db: DB, queue: { ...DB, volumes: ['/data'] } }))
+  const name = app.taskOf('app_queue')?.status?.anonymousVolumes?.names['/data'] ?? ''
+  await app.succeed('stack checkpoint app')
+  app.write('orders', name)
+  await app.succeed('service rm app_queue')
+  const [checkpoint] = (await app.skein('stack checkpoints -q app')).output.split('\n')
+  const { output } = await app.skein(`stack rollback --checkpoint ${checkpoint} --yes app`)
+  const [undo] = /(?<=To undo this rollback: skein ).*/.exec(output) ?? []
+  await app.succeed(`${undo} --yes`)
+  t.equal(app.read(name), 'orders')
+  t.ok((await app.listed()).some(({ Name }) => Name === name))
 })
 
 t.test('status reports set-aside data once it is old or large', async t => {

@@ -1,8 +1,8 @@
 // Goal: a service that shares another one's volume runs on its data, and the plan says so once.
 // Method: deploy with the real CLI to simulated nodes.
 import t from 'tap'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { aCluster } from './cluster.ts'
 
 const SPREAD = 'placement: { preferences: [{ spread: node.labels.zone }] }'

@@ -1,8 +1,8 @@
 // Reduces a simulated cluster to what a Compose file determines, and compares two such results.
 import type { ReadTx } from '../../manager/state/store/types.ts'
 import { MountType } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { isDesired } from '../../services/task/task.ts'
 import type { SimulatedCluster } from './cluster.ts'
 import { isOnNode } from './disk.ts'
 import { sha256 } from './node-requests.ts'

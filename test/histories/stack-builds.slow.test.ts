@@ -126,7 +126,7 @@ for (const origin of ['this release', '0.6', '0.6, like staging'])
     await s.deployInConsole('prod', shop('warn', s.containerOf('prod_web')?.image, {}))
     t.strictSame(s.started(), ['live'], 'the console')
     const added = { ...shop('debug'), added: { image: 'shop-app' } }
-    await s.deploy('prod', 'draft', added)
+    await s.deploy('prod', 'live', added)
     t.strictSame(s.started(), ['live'], 'a deploy of a variable and another service')
     t.equal(s.containerOf('prod_web')?.image, 'prod_shop-app')
     await s.deploy('prod', 'next', added, '--build')
@@ -174,7 +174,7 @@ t.test("a pushed build stays, even if another stack pushes to the image's tag", 
   await s.deploy('prod', 'live', shop('info', PUSHED), '--build', '--push')
   await s.deploy('staging', 'draft', shop('info', PUSHED), '--build', '--push')
   t.equal(s.builder.registry.get(`${PUSHED}:latest`), 'draft')
-  await s.deploy('prod', 'draft', shop('debug', PUSHED))
+  await s.deploy('prod', 'live', shop('debug', PUSHED))
   t.strictSame(s.started(), ['live'])
   t.match(s.containerOf('prod_web'), { image: PUSHED, imageDigest: /^sha256:/ }, 'nodes pull it')
   const always = shop('debug', PUSHED, { build: '.', pull_policy: 'always' })
@@ -204,15 +204,15 @@ t.test('a build that has lost its name is rebuilt only if it is lost or extended
   const base = { image: 'base', build: 'base' }
   await s.deploy('prod', 'one', { base })
   s.builder.names.clear()
-  await s.deploy('prod', 'two', { base, other: { image: 'base' } })
+  await s.deploy('prod', 'one', { base, other: { image: 'base' } })
   t.strictSame(s.started(), ['one'])
   await s.deploy('staging', 'draft', { base })
   s.builder.names.delete('prod_base:latest')
   const web = { build: { context: '.', dockerfile_inline: 'FROM base' } }
-  await s.deploy('prod', 'three', { base, web })
+  await s.deploy('prod', 'one', { base, web })
   s.builder.images.clear()
-  await s.deploy('prod', 'four', { base })
-  t.strictSame(s.builder.builds, ['one', 'draft', 'three', 'three+three', 'four'])
+  await s.deploy('prod', 'one', { base })
+  t.strictSame(s.builder.builds, ['one', 'draft', 'one', 'one+one', 'one'])
 })
 
 t.test('a limited user builds for the stack, and cannot take a name of another', async t => {

@@ -4,9 +4,9 @@
 import t, { type Test } from 'tap'
 import { make } from '../../proto/codec.ts'
 import { type ContainerSpec, v1 } from '../../proto/index.ts'
-import { hidden } from '../../services/fields/field.ts'
-import { SERVICE_SPEC } from '../../services/fields/specs.ts'
-import { isStepTask } from '../../services/model/pre-start.ts'
+import { hidden } from '../../services/permissions/field.ts'
+import { SERVICE_SPEC } from '../../services/permissions/specs.ts'
+import { isStepTask } from '../../services/release/pre-start.ts'
 import { aCluster } from './cluster.ts'
 
 const SERVICE = {

@@ -3,7 +3,7 @@
 // Method: deploy with the real CLI to simulated nodes, and record when containers start and stop.
 import t, { type Test } from 'tap'
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isRunningAsDesired } from '../../services/model/task.ts'
+import { isRunningAsDesired } from '../../services/task/task.ts'
 import { aCluster, type ClusterOptions } from './cluster.ts'
 
 const MINUTE = 60_000
@@ -72,8 +72,9 @@ for (const [name, more] of Object.entries({
   'a global service on one node': { deploy: { mode: 'global' } },
 }))
   t.test(`the old task stops before the step: ${name}`, async t => {
-    const { cluster, take } = await deployed(t, file('site:1', more), { nodes: [{}] })
-    const { exit, output } = await cluster.deploy(file('site:2', more))
+    const routed = { ...more, 'x-skein': { routes: ['site.test:80,tls=off'] } }
+    const { cluster, take } = await deployed(t, file('site:1', routed), { nodes: [{}] })
+    const { exit, output } = await cluster.deploy(file('site:2', routed))
     t.equal(exit, 0, output)
     t.match(output, /interruption.*until the pre_start steps have finished/)
     t.match(output, 'stops before its pre_start steps')

@@ -2,10 +2,10 @@
 // Method: deploy with the real CLI to simulated nodes, whose containers all listen on port 80.
 import t, { type Test } from 'tap'
 import { keptPorts } from '../../manager/allocator/ports.ts'
-import { pendingMoves } from '../../manager/nodes/routes/moves.ts'
+import { pendingMoves } from '../../manager/routes/moves.ts'
 import { TaskState } from '../../proto/index.ts'
-import { isReachedOnlyByName } from '../../services/model/listening.ts'
-import { isRunnable } from '../../services/model/task.ts'
+import { isReachedOnlyByName } from '../../services/task/listening.ts'
+import { isRunnable } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
 import { aCluster } from './cluster.ts'
 
@@ -93,13 +93,14 @@ t.test('a deploy returns once the tasks have left a replaced network', async t =
 })
 
 t.test('a plan marks the interruption of a service whose task is leaving a network', async t => {
-  const { cluster, deploy, list } = await aStack(t, onSubnet(77))
-  await deploy(onSubnet(78), '--detach')
+  const published = (file: string) => file.replace('web:1', 'web:1\n    ports: ["8090:80"]')
+  const { cluster, deploy, list } = await aStack(t, published(onSubnet(77)))
+  await deploy(published(onSubnet(78)), '--detach')
   const isLeaving = () =>
     list('task').some(it => it.serviceName === 'app_web' && it.displaced && !isRunnable(it))
   for (let step = 0; step < 200 && !isLeaving(); step++) await cluster.run(SECOND / 2)
   t.ok(isLeaving())
-  t.match((await deploy(onSubnet(78, 'global'), '--dry-run')).output, /! interruption/)
+  t.match((await deploy(published(onSubnet(78, 'global')), '--dry-run')).output, /! interruption/)
 })
 
 const WITH_VOLUME = `services:

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { stringify } from 'yaml'
 import { type Task, TaskState } from '../../proto/index.ts'
-import { isTerminal, observedState } from '../../services/model/task.ts'
+import { isTerminal, observedState } from '../../services/task/task.ts'
 import { aCluster } from './cluster.ts'
 
 const JOB = 'app_web-before'

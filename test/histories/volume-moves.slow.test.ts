@@ -4,9 +4,10 @@
 import t, { type Test } from 'tap'
 import { TaskState, v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { isCopyName } from '../../services/model/checkpoint.ts'
-import { isServing } from '../../services/model/task.ts'
+import { isCopyName } from '../../services/data/checkpoint.ts'
+import { isServing } from '../../services/task/task.ts'
 import { SECOND } from '../manager/world.ts'
+import { aShop } from './checkpoint-fixture.ts'
 import { aCluster, STACK } from './cluster.ts'
 
 t.setTimeout(180_000)
@@ -275,4 +276,23 @@ t.test("each replica's checkpoint follows its own data", async t => {
     [first, free].map(({ disk }) => disk.contents.get('app_data')),
     [`of ${first.id}`, `of ${second.id}`],
   )
+})
+
+t.test('a move lists the volumes that moved with it, and the directory that it left', async t => {
+  const { cluster } = await aShop(t)
+  const services = {
+    web: { image: 'site:1', volumes: ['./uploads:/uploads', 'media:/m', '/index'] },
+  }
+  const file = JSON.stringify({ services, volumes: { media: {} } })
+  t.match(await cluster.deploy({ 'compose.yml': file }), { exit: 0 })
+  await cluster.run(2 * MINUTE)
+  const move = (to: string) => cluster.skein('volume', 'move', 'app_media', '--to', to)
+  const { exit, output } = await move('n3')
+  t.equal(exit, 0)
+  for (const name of ['app_path-uploads', 'app_web.1:/index'])
+    t.match(output, `\n${name} moved with it`)
+  t.match(output, '/uploads remains on n1 and is no longer used by containers')
+  const again = (await move('n2')).output
+  t.equal(again.match(/moved with it/g)?.length, 2)
+  t.notMatch(again, 'no longer used')
 })

@@ -167,7 +167,12 @@ t.test('the event buffer is bounded and reports when older events were dropped',
       spec: { annotations: { name: `n${n}` } },
     })
   const ring = new EventRing([], 10)
-  const facts = { get: () => undefined, tasksOfSlot: () => [], tasksOnNode: () => [] }
+  const facts = {
+    get: () => undefined,
+    tasksOfSlot: () => [],
+    byName: () => [],
+    tasksOnNode: () => [],
+  }
   for (let n = 1; n <= 95; n++) {
     const after = network(n)
     const actions = [{ kind: 0, baseVersion: 0, object: 'network', network: after } as never]
@@ -218,7 +223,7 @@ t.test('a network event reports the driver that the user requested', t => {
   const before = make(v1.Network, { id: 'n1', spec })
   const ring = new EventRing()
   const removal = [{ kind: 'network', before, after: undefined }] as const
-  ring.record(1, { author: 'me', actions: [] }, removal, {} as never)
+  ring.record(1, { author: 'me', actions: [] }, removal, { byName: () => [] } as never)
   t.match(ring.newest()[0], { action: 'remove', name: 'front', askedDriver: 'bridge' })
   t.end()
 })

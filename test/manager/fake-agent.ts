@@ -9,9 +9,9 @@ import {
   TaskState,
   v1,
 } from '../../proto/index.ts'
-import { PREVIOUS_FORMAT } from '../../proto/log-format.ts'
+import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { type Duplex, duplexPair } from '../../runtime/duplex.ts'
-import { isJobTask, isStandalone } from '../../services/model/task.ts'
+import { isJobTask, isStandalone } from '../../services/task/task.ts'
 import type { World } from './world.ts'
 
 const HEARTBEAT_MS = 1_000
@@ -23,7 +23,7 @@ export function aDescription(hostname: string): InitOf<typeof v1.NodeDescription
     resources: { nanoCpus: 4e9, memoryBytes: 8 * 2 ** 30 },
     dataPathAddress: `192.168.0.${1 + (Number(hostname.replace(/\D/g, '')) % 250)}`,
     engine: { version: '28.5.2' },
-    logFormat: PREVIOUS_FORMAT.logFormat,
+    logFormat: LOG_FORMAT,
   }
 }
 
@@ -52,10 +52,14 @@ export class FakeAgent {
   onStream: (request: StreamRequest) => void = () => undefined
   /** Whether the agent applies its tables to the kernel and acknowledges them. */
   applies = true
+  /** Whether the agent reports a running task's anonymous volumes as soon as it is asked to. */
+  reportsVolumes = true
   #revision = 0
   #stream: Duplex<ManagerMessage, AgentMessage> | undefined
   #sequence = 0
   readonly #reported = new Map<string, TaskState>()
+  /** The tasks whose anonymous volumes have been reported. */
+  readonly #volumesReported = new Set<string>()
 
   constructor(world: World, nodeId: string) {
     this.world = world
@@ -100,12 +104,15 @@ export class FakeAgent {
     const engine = state === TaskState.RUNNING ? 'running' : 'created'
     const container = { container: { containerId: `c-${task.id}`, state: engine } }
     const observedAtMs = this.world.clock.now()
+    const hasVolumes = task.storage?.keepsVolumes && state === TaskState.RUNNING
+    if (hasVolumes) this.#volumesReported.add(task.id)
     const said = {
       state,
       reason,
       error,
       observedAtMs,
       message: 'said the agent',
+      ...(hasVolumes && { anonymousVolumes: { names: {} } }),
       ...this.details(task, state),
     }
     const status = isStandalone(task) ? { ...said, ...container } : said
@@ -166,7 +173,12 @@ export class FakeAgent {
       const last = this.outcome(task)
       if (last >= TaskState.RUNNING) this.report(task, TaskState.RUNNING)
       if (last > TaskState.RUNNING) this.report(task, last)
-    }
+    } else if (
+      this.reportsVolumes &&
+      task.storage?.keepsVolumes &&
+      !this.#volumesReported.has(task.id)
+    )
+      this.report(task, TaskState.RUNNING)
   }
 
   /**

@@ -2,8 +2,8 @@
 // their number grows.
 // Method: use an in-memory store and a clock that the test advances.
 import t from 'tap'
-import { loopDeps } from '../../manager/loops/loop.ts'
-import { Reconciler } from '../../manager/loops/reconciler.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
+import { Reconciler } from '../../manager/controller/reconciler.ts'
 import { inTransactions } from '../../manager/state/store/batch.ts'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'

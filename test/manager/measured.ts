@@ -3,7 +3,7 @@ import { SAMPLE_MS } from '../../agent/usage/time-series.ts'
 import { UsageRecorder } from '../../agent/usage/usage.ts'
 import { make } from '../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
+import { observedState } from '../../services/task/task.ts'
 import { type FakeUsage, fakeKernel } from '../support/fake-kernel.ts'
 import type { World } from './world.ts'
 

@@ -4,8 +4,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { Registry } from 'prom-client'
 import t, { type Test } from 'tap'
-import { loopDeps } from '../../manager/loops/loop.ts'
-import { type LeaderOperation, OperationRunner } from '../../manager/loops/operations.ts'
+import { loopDeps } from '../../manager/controller/loop.ts'
+import { type LeaderOperation, OperationRunner } from '../../manager/controller/operations.ts'
 import { createMemoryStore } from '../../manager/state/store/memory-proposer.ts'
 import { make } from '../../proto/codec.ts'
 import { v1 } from '../../proto/index.ts'
@@ -105,4 +105,20 @@ t.test('a failure is retried after its delay, or stored', async t => {
   runs[1]?.end(new Error('permanent'))
   await pass()
   t.same([stored, started()], [['a'], 'a a'])
+})
+
+t.test('a probe is repeated at its interval, and immediately if it is listed anew', async t => {
+  const { runs, operation, pass, want, started } = setUp(t)
+  const probe = operation('a', { everyMs: 5_000, stored: () => {} })
+  await want(probe)
+  runs[0]?.end()
+  await pass(4_000)
+  t.equal(started(), 'a')
+  await pass(4_000)
+  t.equal(started(), 'a a')
+  runs[1]?.end()
+  await pass()
+  await want()
+  await want(probe)
+  t.equal(started(), 'a a a')
 })

@@ -11,7 +11,7 @@ import {
   TaskState,
   UpdateOrder,
 } from '../../proto/index.ts'
-import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../services/model/task-withdrawal.ts'
+import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../services/task/withdrawal.ts'
 import { aNetwork, aService, aTaskSpec, SECOND, type SpecInit, World } from './world.ts'
 
 const ON_BACK = { task: aTaskSpec({ networks: [{ target: 'network-back' }] }) }

@@ -6,7 +6,7 @@ import { SimClock } from '../../runtime/clock.ts'
 import { MemoryLog } from '../../runtime/log.ts'
 import { newId, seededRandom } from '../../runtime/random.ts'
 import { leaderLoops } from '../../manager/leader-loops.ts'
-import type { LeaderDeps } from '../../manager/loops/loop.ts'
+import type { LeaderDeps } from '../../manager/controller/loop.ts'
 import { createMemoryStore } from '../../manager/state/store/memory-proposer.ts'
 import type { ReadTx } from '../../manager/state/store/types.ts'
 import { make, type InitOf } from '../../proto/codec.ts'
@@ -20,8 +20,12 @@ import {
   TaskState,
   v1,
 } from '../../proto/index.ts'
+import type { LeaderLoop } from '../../manager/controller/loop.ts'
 import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { aDescription, FakeAgent } from './fake-agent.ts'
+import { UNWATCHED_UPDATE, withStage } from '../../manager/upgrade/rollouts.ts'
+import { behavesAlike } from '../../services/release/same-tasks.ts'
+import { isJob } from '../../services/service/service.ts'
 
 export const SECOND = 1_000
 
@@ -53,7 +57,7 @@ export function aService(
 ): Service {
   const mode = spec.global ? {} : { replicated: { replicas: 1 } }
   const given = spec as unknown as ServiceSpecInit
-  return make(v1.Service, {
+  const service = make(v1.Service, {
     id: `service-${name}`,
     meta: { version: 1, specVersion: 1 },
     spec: {
@@ -66,6 +70,8 @@ export function aService(
     } as ServiceSpecInit,
     ...init,
   })
+  // A test may describe the rollout by its `phase` and `updateStatus` alone.
+  return withStage(service)
 }
 
 export function aTaskSpec(init: InitOf<typeof v1.TaskSpec> = {}): InitOf<typeof v1.TaskSpec> {
@@ -158,6 +164,12 @@ export class World {
     return this.parts.dispatcher
   }
 
+  loop(name: string): LeaderLoop {
+    const loop = this.parts.loops.find(each => each.name === name)
+    if (!loop) throw new Error(`there is no loop named ${name}`)
+    return loop
+  }
+
   /** Starts the control loops for a cluster of connected nodes. */
   async start(nodes: readonly string[]): Promise<void> {
     await this.store.update(tx => {
@@ -234,17 +246,14 @@ export class World {
     await this.store.update(tx => {
       const service = tx.get('service', id)
       if (!service?.spec) throw new Error(`no service ${id}`)
-      tx.update(
-        'service',
-        {
-          ...service,
-          spec: { ...service.spec, ...change(service.spec) } as Service['spec'],
-          previousSpec: service.spec,
-          rollout: null,
-          updateStatus: null,
-        },
-        { spec: true },
-      )
+      const spec = make(v1.ServiceSpec, { ...service.spec, ...change(service.spec) } as never)
+      const { spec: previousSpec, rollbackVersion } = service
+      const next = { ...service, spec, previousSpec, rollout: null, updateStatus: null }
+      // The first update of the tasks gets a working revision, derived from those that are running.
+      const isFirst = rollbackVersion === undefined && !behavesAlike(previousSpec, spec)
+      const isWatched = isFirst && !isJob(spec)
+      const stored = isWatched ? UNWATCHED_UPDATE.convert(next, tx, this.clock.now()) : next
+      tx.update('service', stored, { spec: true })
     })
   }
 

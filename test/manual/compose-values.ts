@@ -1,6 +1,6 @@
 // Compose keys that are supported, but not with every value. docs/reference/compose.md lists them,
 // and test/cli/compose-values.test.ts deploys each example.
-import type { IgnoredCategory } from '../../services/model/ignored-setting.ts'
+import type { IgnoredCategory } from '../../services/service/ignored-setting.ts'
 
 export type RestrictedValue = ValueExample &
   (

@@ -22,6 +22,9 @@ export const PLACES: Readonly<Record<string, ComposeKeyTable>> = {
   'x-skein.backup': STACK_BACKUP,
   'x-skein.paths.PATH': tables.PATH_EXTRA,
   'include[]': tables.INCLUDE,
+  'jobs.NAME': tables.JOB,
+  'jobs.NAME.triggers': tables.TRIGGERS,
+  'jobs.NAME.triggers.schedule[]': tables.TRIGGER_SCHEDULE,
   'services.NAME': tables.SERVICE,
   'services.NAME.extends': tables.EXTENDS,
   'services.NAME.env_file[]': tables.ENV_FILE,
@@ -203,6 +206,7 @@ ${table(['value', 'result', 'reason'], restricted)}
 
 ### Supported keys
 The [restricted values](#restricted-values) are the exceptions to this table. The keys under \`x-skein\` have [their own page](compose/x-skein.md).
+A [job](../workloads/jobs.md#jobs-in-a-compose-file) also has the keys of a service.
 
 ${table(['location', 'keys'], supported)}
 `

@@ -1,11 +1,11 @@
 // Generates docs/reference/limits.md from the limit tables that the managers enforce.
 import { GIT_LIMITS, mebibytes } from '../../daemon/git/limits.ts'
-import { DATA_MAX } from '../../manager/workloads/checkpoints/take.ts'
+import { DATA_MAX } from '../../manager/data/checkpoints/take.ts'
 import { SET_ASIDE_MAX } from '../../manager/workloads/stack/undo/begin.ts'
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
-import { BUNDLE_LIMITS } from '../../services/model/bundle.ts'
-import { KEEP_MAX } from '../../services/model/checkpoint.ts'
+import { BUNDLE_LIMITS } from '../../services/project/bundle.ts'
+import { KEEP_MAX } from '../../services/data/checkpoint.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
 

@@ -1,5 +1,5 @@
 // Generates docs/reference/waits.md from the table of the reasons to wait.
-import { WAIT_REASONS } from '../../services/model/wait-reasons.ts'
+import { WAIT_REASONS } from '../../services/wait/reasons.ts'
 import { cell, table } from './table.ts'
 
 export function waitsPage(): string {

@@ -53,7 +53,7 @@ t.test('aggregated errors keep their field errors', async t => {
   t.equal(placed(thrown), 'compose.yaml:2:3: a\nb')
 })
 
-t.test('errors from the previous release are located by parsing their message', async t => {
+t.test('errors without field violations are located by parsing their message', async t => {
   const error = new StatusError('InvalidArgument', 'service web: task.container.user: a\nb')
   t.equal(placed(error), 'compose.yaml:2:3: user: a\nb')
 })

@@ -4,13 +4,16 @@
 import { readFileSync } from 'node:fs'
 import { brotliDecompressSync } from 'node:zlib'
 import t from 'tap'
-import { resolveRoutes } from '../../manager/nodes/routes/entries.ts'
-import { takesRequests } from '../../manager/nodes/routes/in-force.ts'
+import { resolveRoutes } from '../../manager/routes/entries.ts'
+import { takesRequests } from '../../manager/routes/in-force.ts'
 import type { ReadTx } from '../../manager/state/store/types.ts'
+import { convertOldShapes } from '../../manager/upgrade/shapes.ts'
 import { TaskState } from '../../proto/index.ts'
 import { equal } from '../../runtime/equal.ts'
-import { nameOf } from '../../services/model/object-names.ts'
-import { observedState } from '../../services/model/task.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
+import { observedState } from '../../services/task/task.ts'
+import { retirementWait } from '../../services/wait/stored.ts'
+import { waitCause } from '../../services/wait/wait.ts'
 import { SECOND, World } from '../manager/world.ts'
 import type { RecordedHandover } from './record-handovers.ts'
 import { releaseFile } from './releases.ts'
@@ -52,6 +55,23 @@ function violationsOf(tx: ReadTx, { isExclusive }: RecordedHandover): readonly s
     ...unserved.map(({ entry }) => `route ${entry.id} has no task`),
   ]
 }
+
+t.test('a pruned service reports the wait that 0.5 stored as a text', async t => {
+  let checked = 0
+  for (const handover of handovers)
+    for (let length = handover.setupLength; length < handover.transactions.length; length++) {
+      const { store, clock } = replay(handover, length)
+      const services = store.view(tx => tx.list('service'))
+      const { id, retirement } = services.find(each => each.retirement?.waitsFor) ?? {}
+      if (!id || !retirement) continue
+      await convertOldShapes(store, clock.now())
+      const wait = store.view(tx => retirementWait(tx.resolve('service', id)))
+      t.equal(wait && waitCause(wait), `keeps serving until ${retirement.waitsFor}`)
+      checked++
+      break
+    }
+  t.ok(checked > 0, `${checked} recordings have such a wait`)
+})
 
 for (const handover of handovers)
   t.test(handover.name, async t => {

@@ -13,7 +13,7 @@ import {
 import { readAddresses } from '../../daemon/host/stored-addresses.ts'
 import { readRestoration, seedRestored } from '../../daemon/node/restoring.ts'
 import { agentDir } from '../../daemon/member/agent-runtime.ts'
-import { buildRouteTable } from '../../manager/nodes/routes/table.ts'
+import { buildRouteTable } from '../../manager/routes/table.ts'
 import { RaftMember } from '../../manager/state/raft/member.ts'
 import { KINDS } from '../../services/kinds/descriptors.ts'
 import { systemClock } from '../../runtime/clock.ts'
@@ -52,13 +52,17 @@ export async function readDataDir(dataDir: string, { convert = false } = {}): Pr
 }
 
 /** Restores a backup into the empty directory `dataDir` and returns the content of the store. */
-export async function readRestored(backup: Uint8Array, dataDir: string): Promise<unknown> {
+export async function readRestored(
+  backup: Uint8Array,
+  dataDir: string,
+  { convert = false } = {},
+): Promise<unknown> {
   const restoration = await readRestoration(backup, deps)
   const address = '127.0.0.1:2377'
   const member = { raftId: 1, dataKey: systemRandom.bytes(32), formerKeys: [] }
   await seedRestored(restoration, { member, address, dataDir, etcd: undefined }, deps)
   await writeMember({ fs: systemFs, dataDir, random: systemRandom }, member)
-  return readStore(dataDir, restoration.header.clusterId, address)
+  return readStore(dataDir, restoration.header.clusterId, address, convert ? 'leader' : undefined)
 }
 
 /**
@@ -91,8 +95,8 @@ async function readStore(
   })
   try {
     await leading(member)
-    const ask = (): Promise<never> => Promise.reject(new Error('there is no other manager'))
-    if (nodeId && member.store.view(needsConversion)) await convertState({ nodeId, member, ask })
+    if (nodeId && member.store.view(needsConversion))
+      await convertState(member.store, nodeId, systemClock.now())
     refuseErrors(log)
     return member.store.view(tx => {
       const { routes, certificates } = buildRouteTable(tx)

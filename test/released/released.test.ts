@@ -1,4 +1,5 @@
-// Goal: this build can read all state stored by each release, and accepts its commands and flags.
+// Goal: this build can read all state stored by each release, and accepts the commands and
+// flags of the previous one.
 // Method: load the files that test/released/record.ts recorded for each release, using the same
 // code as the daemon.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -36,6 +37,9 @@ const REWORDED: readonly (readonly [RegExp, string])[] = [
   [/, before its successor runs: /g, '; stopping before its replacement starts: '],
 ]
 
+/** A conversion updates its object, and points a backup without a set ID to `latest`. */
+const CONVERTED = /\/meta\/(version|updatedAtMs):|\/backup\/snapshot: .* is now "latest"$/
+
 /** A restored cluster uses a volume's latest backup, which may be newer than the recorded one. */
 const afterRestore = (volume: StoredRecord): object =>
   volume.backup?.setId ? { ...volume, backup: { ...volume.backup, snapshot: 'latest' } } : volume
@@ -62,7 +66,7 @@ for (const { commit: release, logFormat } of RELEASES) {
     t.same(losses(stored, plain(await readDataDir(unpackState(t, release)))), [])
   })
 
-  t.test(`converting the state of ${release} changes only the cluster's format`, async t => {
+  t.test(`converting the state of ${release} keeps every value, and raises the format`, async t => {
     const { store } = plain(
       await readDataDir(unpackState(t, release), { convert: true }),
     ) as Objects
@@ -70,10 +74,14 @@ for (const { commit: release, logFormat } of RELEASES) {
     const { meta: _, ...rest } = cluster as StoredRecord & { readonly meta: unknown }
     const converted = {
       ...rest,
-      ...(logFormat < 5 ? { logFormat: 5, logRelease: '0.3.0' } : { logFormat }),
+      ...(logFormat < 6 ? { logFormat: 6, logRelease: '0.6.0' } : { logFormat }),
     }
     const revision = stored.store['revision'] ?? store['revision']
-    t.same(losses({ ...stored.store, revision, cluster: [converted] }, store), [])
+    const lost = losses({ ...stored.store, revision, cluster: [converted] }, store)
+    t.same(
+      lost.filter(line => !CONVERTED.test(line)),
+      [],
+    )
   })
 
   t.test(`restoring a backup from ${release} preserves every object other than nodes`, async t => {
@@ -86,21 +94,33 @@ for (const { commit: release, logFormat } of RELEASES) {
     for (const { id } of nodes) t.ok(known.includes(id), `node ${id} is in the restored store`)
   })
 
-  t.test(`every command and flag of ${release} is accepted`, async t => {
-    const accepted = new Set(await surface())
-    const lines = readFileSync(path('surface.txt'), 'utf8').trimEnd().split('\n')
-    // `skein network|net` lists a command and its alias.
-    const offered = lines.flatMap(line => {
-      const [, parent, names] = /^(.* )(\S+\|\S+)$/.exec(line) ?? []
-      return names?.split('|').map(name => `${parent}${name}`) ?? line
+  if (logFormat < 6)
+    t.test(`the leader of a cluster restored from ${release} raises the format`, async t => {
+      const backup = readFileSync(path('cluster.backup'))
+      const { store } = plain(
+        await readRestored(backup, directory(t), { convert: true }),
+      ) as Objects
+      t.has(store['cluster'], [{ logFormat: 6, logRelease: '0.6.0' }])
+      const { service, task, secret, credential } = stored.store
+      t.same(
+        losses({ service, task, secret, ...(credential && { credential }) }, store).filter(
+          line => !/\/meta\/(version|updatedAtMs):/.test(line),
+        ),
+        [],
+      )
     })
-    t.ok(offered.length > 100, `${offered.length} commands and flags`)
-    t.same(
-      offered.filter(line => !accepted.has(line)),
-      [],
-    )
-  })
 }
+
+t.test(`every command and flag of ${PREVIOUS_RELEASE.version} is accepted`, async t => {
+  const accepted = new Set(await surface())
+  const recorded = readFileSync(releaseFile(PREVIOUS_RELEASE.commit, 'surface.txt'), 'utf8')
+  const offered = recorded.trimEnd().split('\n')
+  t.ok(offered.length > 100, `${offered.length} commands and flags`)
+  t.same(
+    offered.filter(line => !accepted.has(line)),
+    [],
+  )
+})
 
 for (const [commit, user, ...fallback] of [
   ['cc283915', 'ada:$apr1$hqFFioTc$j/JLen1P9DEaeApCm21KJ/'],

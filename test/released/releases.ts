@@ -8,11 +8,8 @@ export interface RecordedRelease {
   readonly logFormat: number
 }
 
-export const FIRST_RELEASE: RecordedRelease = { version: '0.1.0', commit: '3f04f90', logFormat: 0 }
-export const RELEASE_0_2: RecordedRelease = { version: '0.2.0', commit: '4986d8ef', logFormat: 4 }
+/** Its program is kept, because test/e2e/kept-data.slow.test.ts needs the data that it stores. */
 export const RELEASE_0_3: RecordedRelease = { version: '0.3.0', commit: 'cc283915', logFormat: 5 }
-export const RELEASE_0_4: RecordedRelease = { version: '0.4.0', commit: '40e7ca2e', logFormat: 6 }
-export const RELEASE_0_5: RecordedRelease = { version: '0.5.0', commit: '40a0f388', logFormat: 6 }
 
 /** The only release that can run in the same cluster as this build. */
 export const PREVIOUS_RELEASE: RecordedRelease = {
@@ -21,13 +18,13 @@ export const PREVIOUS_RELEASE: RecordedRelease = {
   logFormat: 6,
 }
 
-/** All releases, oldest first. */
+/** All releases, oldest first. This build must open what each of them stored. */
 export const RELEASES: readonly RecordedRelease[] = [
-  FIRST_RELEASE,
-  RELEASE_0_2,
+  { version: '0.1.0', commit: '3f04f90', logFormat: 0 },
+  { version: '0.2.0', commit: '4986d8ef', logFormat: 4 },
   RELEASE_0_3,
-  RELEASE_0_4,
-  RELEASE_0_5,
+  { version: '0.4.0', commit: '40e7ca2e', logFormat: 6 },
+  { version: '0.5.0', commit: '40a0f388', logFormat: 6 },
   PREVIOUS_RELEASE,
 ]
 

@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import { make } from '../../proto/codec.ts'
 import { MountType, type Task, TaskState, v1 } from '../../proto/index.ts'
 import { shellWords } from '../../services/format/shell-words.ts'
-import { observedState } from '../../services/model/task.ts'
+import { observedState } from '../../services/task/task.ts'
 import { aCluster, type SimulatedCluster } from '../histories/cluster.ts'
 import { SECOND } from '../manager/world.ts'
 

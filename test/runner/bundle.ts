@@ -44,6 +44,10 @@ export async function bundleJobs(
     // sources from disk.
     sourcesContent: false,
     conditions: ['development'],
+    // CommonJS source files load their packages with require().
+    banner: {
+      js: `const require = process.getBuiltinModule('module').createRequire(${JSON.stringify(join(dir, 'preload.mjs'))})`,
+    },
     plugins: [jobEntryPoints(jobs), sourceLocations, externalPackages],
     logLevel: 'warning',
   })

@@ -12,7 +12,13 @@ export const announce = (step: string): void =>
   print(`== ${step} (after ${seconds(performance.now())})`)
 
 export function printResult({ failures, durationMs, file }: FileResult): void {
-  print(`${failures.length > 0 ? 'FAIL' : 'ok  '} ${seconds(durationMs).padStart(8)}  ${file}`)
+  const [first] = failures
+  print(`${first ? 'FAIL' : 'ok  '} ${seconds(durationMs).padStart(8)}  ${file}`)
+  if (first) print(`                 ${inOneLine([...first.path, first.details.join(' ')])}`)
+}
+
+function inOneLine(parts: readonly string[]): string {
+  return parts.join(' > ').replace(/\s+/g, ' ').slice(0, RECAP_CHARACTERS)
 }
 
 /** Returns a line for each tier that is not part of the run. */
@@ -55,8 +61,8 @@ export function summarize(
 /** Repeats the first failure of each file briefly, for readers who see only the end of a log. */
 function recap(results: readonly FileResult[]): void {
   const lines = results.flatMap(({ file, failures: [first] }) =>
-    first ? [file, ...first.path, first.details.join(' ')].join(' > ').replace(/\s+/g, ' ') : [],
+    first ? inOneLine([file, ...first.path, first.details.join(' ')]) : [],
   )
   if (lines.length > 0) announce('failed files')
-  for (const line of lines) print(line.slice(0, RECAP_CHARACTERS))
+  for (const line of lines) print(line)
 }

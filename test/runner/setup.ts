@@ -135,7 +135,7 @@ const DEPENDENCIES: readonly TestDependency[] = [
     fetch: log => preloadStandIns(testedEngines(), log, CLUSTERED_APPLICATIONS),
   },
   {
-    files: /^test\/e2e\/how-to\/staging\./,
+    files: /^test\/e2e\/how-to\/(staging|trial)\./,
     fetch: log => preloadStandIns(testedEngines(), log, DJANGO_APPLICATION),
   },
   {

@@ -1,6 +1,6 @@
 // Address invariants: no task address, gateway address, virtual IP or VXLAN ID is assigned twice.
 import { type Network, type Service, type Task, TaskState } from '../../proto/index.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import { addressFor } from '../../services/template/expand.ts'
 import { same } from './history.ts'
 import { slotOf } from './slots.ts'

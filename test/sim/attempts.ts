@@ -1,6 +1,6 @@
 // Counts each slot's failures. Nothing else may use up the attempts of a restart policy.
 import { RestartCondition, type Task, TaskState } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
+import { observedState } from '../../services/task/task.ts'
 import type { TaskChange } from './promises/availability.ts'
 import { slotOf } from './slots.ts'
 

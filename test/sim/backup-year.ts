@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict'
 import { beginMove, moveObstacle } from '../../manager/data/volumes/move/request.ts'
 import { homeNodeId } from '../../manager/data/volumes/restore/state.ts'
-import { beginFailover, planFailover } from '../../manager/workloads/failover/begin.ts'
+import { beginFailover, planFailover } from '../../manager/relocation/failover/begin.ts'
 import { NodeAvailability, NodeState } from '../../proto/index.ts'
 import { newId, type Random, randomBelow, seededRandom } from '../../runtime/random.ts'
-import { retentionSettings } from '../../services/model/retention.ts'
+import { retentionSettings } from '../../services/backup/retention.ts'
 import { HolderWorld } from '../manager/data/volumes/holder-world.ts'
 import { SECOND } from '../manager/world.ts'
 

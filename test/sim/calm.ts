@@ -12,10 +12,10 @@ import {
 } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
-import { isPaused } from '../../services/model/update.ts'
-import { isBetweenRuns, isJob } from '../../services/model/service.ts'
-import { isDesired, isTerminal, observedState, taskName } from '../../services/model/task.ts'
-import { hasFailedRevision, isMigrated } from '../../services/model/working-revision.ts'
+import { isPaused } from '../../services/release/update.ts'
+import { isBetweenRuns, isJob } from '../../services/service/service.ts'
+import { isDesired, isTerminal, observedState, taskName } from '../../services/task/task.ts'
+import { hasFailedRevision, isMigrated } from '../../services/release/working-revision.ts'
 import { astray } from './promises/astray.ts'
 import { awaitsGroup } from './promises/groups.ts'
 import { GRACE_SECONDS } from './promises/requests.ts'
@@ -42,7 +42,7 @@ import { bySlot, serves } from './slots.ts'
 import { revisionOf } from './specs.ts'
 import { updateUnconfirmed } from './unconfirmed.ts'
 import type { Workload } from './workload.ts'
-import { isCrashLooping } from '../../services/model/crash.ts'
+import { isCrashLooping } from '../../services/task/crash.ts'
 
 /**
  * Time allowed for convergence. It must exceed the 30 s eviction pause that follows the loss of

@@ -1,7 +1,7 @@
 // Canary rollouts. With some seeds, a new revision first runs alongside the current revision. It
 // must eventually be promoted or reverted, regardless of faults.
 import { RolloutPhase, type Service, type ServiceSpecInit } from '../../proto/index.ts'
-import { isRolloutHeld } from '../../services/model/rollout.ts'
+import { isRolloutHeld } from '../../services/release/rollout.ts'
 
 const BAKE_MS = 400
 const WAIT_LIMIT_MS = 3_000

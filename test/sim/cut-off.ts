@@ -2,8 +2,8 @@
 // volumes, with only one writer at a time.
 import { TaskState } from '../../proto/index.ts'
 import { seededRandom } from '../../runtime/random.ts'
-import { FENCED_AFTER_MS } from '../../services/model/fencing.ts'
-import { isDesired, observedState, taskName } from '../../services/model/task.ts'
+import { FENCED_AFTER_MS } from '../../services/data/fencing.ts'
+import { isDesired, observedState, taskName } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import { Feasibility } from './feasibility.ts'
 import { partitionHost, type PartitionShape } from './partitions.ts'

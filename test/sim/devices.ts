@@ -1,7 +1,7 @@
 // Defines the simulated hosts' devices and checks their invariants: no named device is assigned
 // twice, and no host assigns more devices than it has.
 import type { GenericResource, Node, Task } from '../../proto/index.ts'
-import { holdsResources, taskName } from '../../services/model/task.ts'
+import { holdsResources, taskName } from '../../services/task/task.ts'
 import { demandOf } from '../../services/resource/demand.ts'
 import { genericAmount } from '../../services/resource/generic.ts'
 

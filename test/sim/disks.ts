@@ -13,7 +13,7 @@ import { errorFrame } from '../../proto/status.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Duplex } from '../../runtime/duplex.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { PATHS_ROUTE } from '../../services/model/paths-request.ts'
+import { PATHS_ROUTE } from '../../services/data/paths-request.ts'
 
 const { Kind } = v1.VolumeLeftover
 const { Step } = v1.RestoreOrder

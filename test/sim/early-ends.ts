@@ -2,7 +2,7 @@
 // late. A completed update guarantees that its tasks ran for the whole monitoring period, so the
 // update must not measure that period by when status reports arrive.
 import { type Service, type Task, TaskState, UpdateState } from '../../proto/index.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { observedState, taskName } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import type { Host } from './host.ts'
 

@@ -1,6 +1,6 @@
 // Helpers for scripted checks that run after the fault period and deploy a dedicated service.
 import { type Service, TaskState } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
+import { observedState } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 
 /** A timeout longer than all the delays in a service update. */

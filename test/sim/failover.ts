@@ -3,7 +3,7 @@
 // never two writers, and promises/data.ts checks that each writer has the correct data.
 import { make } from '../../proto/codec.ts'
 import { MountType, NodeState, v1, type Volume } from '../../proto/index.ts'
-import { FENCED_AFTER_MS } from '../../services/model/fencing.ts'
+import { FENCED_AFTER_MS } from '../../services/data/fencing.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
 import { finished, runningTask, serviceOf } from './episode.ts'

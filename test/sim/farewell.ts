@@ -1,6 +1,6 @@
 // Removes all services after the faults have stopped. Nothing blocks the tasks at that point, so
 // each task must stop after its drain delay. This reveals control loops that miss a wake-up.
-import { taskName } from '../../services/model/task.ts'
+import { taskName } from '../../services/task/task.ts'
 import { Client } from './client.ts'
 import type { World } from './cluster.ts'
 

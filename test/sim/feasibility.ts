@@ -12,7 +12,7 @@ import {
 } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
-import { joinedService, joinedTask } from '../../services/model/joined.ts'
+import { joinedService, joinedTask } from '../../services/service/joined.ts'
 import {
   holdsResources,
   isActive,
@@ -20,7 +20,7 @@ import {
   isTerminal,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { type Cidr, contains, ipToNumber, parseCidr } from '../../services/net/ip.ts'
 import { subnetsOf } from '../../services/net/subnets.ts'
 import { demandOf } from '../../services/resource/demand.ts'

@@ -1,6 +1,6 @@
 // Makes one engine hang in an otherwise healthy cluster. Other nodes must take over its tasks.
 import { NodeState, RestartCondition, TaskState } from '../../proto/index.ts'
-import { observedState, taskName } from '../../services/model/task.ts'
+import { observedState, taskName } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import { runsAlone } from './slots.ts'
 

@@ -1,7 +1,7 @@
 // Checks rollout hooks: a migration runs once and only after the previous migration has finished,
 // and no container runs a revision whose migration did not succeed.
 import { type Service, type ServiceSpecInit, type Task } from '../../proto/index.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import type { Host } from './host.ts'
 

@@ -28,7 +28,7 @@ import { SimProber } from './prober.ts'
 import { SimProxy, SimProxyDriver } from './proxy.ts'
 import { Life, ticking, type Timeline } from './time.ts'
 import { simulatedUsage } from './usage.ts'
-import { FENCE_RECEIPT } from '../../services/model/fencing.ts'
+import { FENCE_RECEIPT } from '../../services/data/fencing.ts'
 import { SimWatchdog } from './watchdog.ts'
 
 const NO_DISK: ManagerDisk = {

@@ -1,5 +1,5 @@
 // Invariants that must hold at all times in every simulated cluster, regardless of faults.
-import { joinsService } from '../../manager/workloads/scheduler/filters/joined-service.ts'
+import { joinsService } from '../../manager/scheduler/filters/joined-service.ts'
 import type { StoreChange } from '../../manager/state/store/types.ts'
 import {
   type Network,
@@ -13,7 +13,7 @@ import {
 } from '../../proto/index.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
-import { effectiveService } from '../../services/model/rollout.ts'
+import { effectiveService } from '../../services/release/rollout.ts'
 import {
   holdsResources,
   isActive,
@@ -21,7 +21,7 @@ import {
   isTerminal,
   observedState,
   taskName,
-} from '../../services/model/task.ts'
+} from '../../services/task/task.ts'
 import { Addresses } from './addresses.ts'
 import { brokenPromise, type TaskChange } from './promises/availability.ts'
 import { capacityFault } from './capacity.ts'

@@ -1,6 +1,6 @@
 // Job invariants that must hold at every version of the store.
 import { type Service, type Task, TaskState } from '../../proto/index.ts'
-import { isRunnable, isDesired, observedState } from '../../services/model/task.ts'
+import { isRunnable, isDesired, observedState } from '../../services/task/task.ts'
 
 /**
  * Checks that a job runs no more tasks concurrently than allowed, that each task has a separate

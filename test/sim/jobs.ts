@@ -1,7 +1,7 @@
 // Simulated jobs. Their containers exit after a while, and their completion is checked at the end
 // of the run.
 import { type Service, TaskState } from '../../proto/index.ts'
-import { isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import { matchesAll } from '../../services/constraint/match.ts'
 import { parseConstraint } from '../../services/constraint/parse.ts'
 import type { World } from './cluster.ts'

@@ -2,7 +2,7 @@
 import { answer, nameTables } from '../../agent/network/dns/answer.ts'
 import { type NetworkTable, type Service, type Task, TaskState } from '../../proto/index.ts'
 import { seededRandom } from '../../runtime/random.ts'
-import { isDesired, observedState, taskName } from '../../services/model/task.ts'
+import { isDesired, observedState, taskName } from '../../services/task/task.ts'
 
 export function misresolvedMember(
   nodeId: string,

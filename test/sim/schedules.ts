@@ -7,7 +7,7 @@ import {
   type Service,
   type ServiceSpecInit,
 } from '../../proto/index.ts'
-import { taskName } from '../../services/model/task.ts'
+import { taskName } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import { goingTask } from './hooks.ts'
 

@@ -2,7 +2,7 @@
 // container only if the first container failed, or if the result of either task is unknown because
 // its node was lost.
 import { type Node, NodeState, type Task } from '../../proto/index.ts'
-import { isJobTask, isTerminal, observedState, taskName } from '../../services/model/task.ts'
+import { isJobTask, isTerminal, observedState, taskName } from '../../services/task/task.ts'
 import type { FakeContainer } from '../support/fake-executor.ts'
 import type { Host } from './host.ts'
 import type { Invariants } from './invariants.ts'

@@ -1,6 +1,6 @@
 // What the checkers know about slots. They do not use the product's rules, which they check.
-import { type Task, TaskState } from '../../proto/index.ts'
-import { observedState } from '../../services/model/task.ts'
+import { type ServiceSpec, type Task, TaskState, UpdateOrder } from '../../proto/index.ts'
+import { observedState } from '../../services/task/task.ts'
 
 export function slotOf({ id, serviceId, slot, nodeId }: Task): string {
   return serviceId === '' ? id : `${serviceId}/${slot === 0 ? nodeId : slot}`
@@ -20,12 +20,23 @@ export function serves(task: Task): boolean {
 }
 
 /** Whether the task's own spec forbids running it together with another task of its slot. */
-export function runsAlone({ spec }: Task): boolean {
+export function runsAlone({ spec }: Task, shared: readonly string[] = []): boolean {
   return (
-    (spec?.container?.mounts ?? []).some(({ readOnly }) => !readOnly) ||
+    (spec?.container?.mounts ?? []).some(it => !it.readOnly && !shared.includes(it.source)) ||
     (spec?.networks ?? []).some(({ addresses }) => addresses.length > 0) ||
     (spec?.container?.networkMode ?? '').startsWith('service:')
   )
+}
+
+/** Returns the sources on which the spec lets two versions run at once. */
+export function sharedSources(spec: ServiceSpec | null | undefined): readonly string[] {
+  const written = spec?.task?.container?.mounts.filter(({ readOnly }) => !readOnly) ?? []
+  const { order, defaultOrder } = spec?.update ?? {}
+  const isDeclared =
+    order === UpdateOrder.START_FIRST &&
+    defaultOrder !== order &&
+    written.every(({ volumeShared }) => volumeShared)
+  return isDeclared ? written.map(({ source }) => source) : []
 }
 
 export function sharesAddress(a: Task, b: Task): boolean {

@@ -2,7 +2,7 @@
 // was stopped.
 import type { StoreChange } from '../../manager/state/store/types.ts'
 import type { Event, Task } from '../../proto/index.ts'
-import { isTerminal, isDesired, observedState, taskName } from '../../services/model/task.ts'
+import { isTerminal, isDesired, observedState, taskName } from '../../services/task/task.ts'
 
 type Move = 'create' | 'stop'
 

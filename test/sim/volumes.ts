@@ -8,8 +8,8 @@ import {
   type Volume,
   VolumeLocality,
 } from '../../proto/index.ts'
-import { hasExclusiveVolume } from '../../services/model/fencing.ts'
-import { isTerminal, isDesired, observedState } from '../../services/model/task.ts'
+import { hasExclusiveVolume } from '../../services/data/fencing.ts'
+import { isTerminal, isDesired, observedState } from '../../services/task/task.ts'
 import type { World } from './cluster.ts'
 import type { Host } from './host.ts'
 
@@ -19,6 +19,8 @@ export const EXCLUSIVE_SERVICE = 's01'
 export const BIND_SERVICE = 's10'
 /** This service writes to NFS volumes that are not exclusive. promises/overlap.ts checks it. */
 export const NFS_SERVICE = 's11'
+/** This service may declare that two versions share its volume. promises/overlap.ts checks it. */
+export const UPLOADS_SERVICE = 'uploads'
 /** This service's volumes have preferred locality, so a slot may get another copy. */
 export const PREFERRED_SERVICE = 'ring'
 
@@ -183,5 +185,6 @@ export class Volumes {
 function writtenBy({ spec, serviceName, slot }: Task): string | undefined {
   const mounts = spec?.container?.mounts ?? []
   const owner = ownerOf(serviceName)
-  return mounts.length === 0 || owner === NFS_SERVICE ? undefined : `${owner}-${slot}`
+  const isTracked = mounts.length > 0 && owner !== NFS_SERVICE && owner !== UPLOADS_SERVICE
+  return isTracked ? `${owner}-${slot}` : undefined
 }

@@ -1,7 +1,7 @@
 // Models daemon/watchdog: a process that keeps running while the daemon is paused or dead.
 import type { Watchdog, WatchdogOrder } from '../../agent/watchdog.ts'
 import type { Clock } from '../../runtime/clock.ts'
-import { FENCE_GRACE_MS } from '../../services/model/fencing.ts'
+import { FENCE_GRACE_MS } from '../../services/data/fencing.ts'
 import type { FakeExecutor } from '../support/fake-executor.ts'
 
 export class SimWatchdog implements Watchdog {

@@ -1,7 +1,7 @@
 // A fresh Debian installation with systemd on a lab host, so that installing packages does not
 // affect this machine. It runs the lab host's Docker Engine as docker.service.
 import { join } from 'node:path'
-import { quoted } from '../../cli/remote/shell.ts'
+import { shellQuote } from '../../runtime/text.ts'
 import type { Host } from '../lab/lab.ts'
 import type { RunResult } from '../lab/run.ts'
 import { bootSystemd } from '../lab/systemd.ts'
@@ -24,7 +24,7 @@ Delegate=cpu cpuacct cpuset io blkio memory devices pids
 KillMode=process
 `
 const engineScript = (host: Host): string => `#!/bin/sh
-exec nsenter --target "$(cat /run/lab-files.pid)" --mount -- ${host.engineCommand().map(quoted).join(' ')}
+exec nsenter --target "$(cat /run/lab-files.pid)" --mount -- ${host.engineCommand().map(shellQuote).join(' ')}
 `
 
 export class DebianHost {
@@ -64,7 +64,7 @@ export class DebianHost {
       mount --bind /etc/docker ${dir}/files/etc/docker
       mount --bind -o ro ${packages} ${dir}/files${packages}
       ln -s ${packages}/skein* ${dir}/files/root
-      echo ${quoted(ENGINE_UNIT)} > ${dir}/files/etc/systemd/system/docker.service`)
+      echo ${shellQuote(ENGINE_UNIT)} > ${dir}/files/etc/systemd/system/docker.service`)
     const data = join(host.dir, 'data')
     if (withEngineData)
       await system.outside(`mkdir -p ${dir}/files${data}; mount --bind ${data} ${dir}/files${data}`)
@@ -81,7 +81,7 @@ export class DebianHost {
    * @throws an error with the output if the script fails
    */
   run(script: string): Promise<string> {
-    const shell = `/bin/sh -ec 'cd; eval "$1"' sh ${quoted(script)}`
+    const shell = `/bin/sh -ec 'cd; eval "$1"' sh ${shellQuote(script)}`
     return this.outside(`${this.#enter} ${ENV} ${shell} 2>&1`)
   }
 
@@ -109,9 +109,9 @@ export class DebianHost {
   }
 
   /** Installs Node.js and this machine's npm, because the versions in Debian are too old. */
-  async addNode(program = process.execPath): Promise<void> {
+  async addNode(): Promise<void> {
     const { files } = this
-    await this.outside(`cp -L ${program} ${files}/usr/bin/node
+    await this.outside(`cp -L ${process.execPath} ${files}/usr/bin/node
       modules=$(npm root -g)
       mkdir -p ${files}/usr/lib/node_modules
       cp -a $modules/npm ${files}/usr/lib/node_modules/npm
@@ -122,7 +122,7 @@ export class DebianHost {
   async startSshd(publicKey: string): Promise<void> {
     await this.run(`useradd --password '*' admin
       echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin
-      echo ${quoted(publicKey)} > /etc/ssh/authorized_keys
+      echo ${shellQuote(publicKey)} > /etc/ssh/authorized_keys
       printf 'AuthorizedKeysFile /etc/ssh/authorized_keys\\nUsePAM no\\n' > /etc/ssh/sshd_config.d/lab.conf
       mkdir /home/admin
       systemctl start ssh`)
@@ -158,5 +158,5 @@ function shareDataDirectory(files: string): string {
       mount --rbind "$dir" "/run/lab-lib/$dir"
     done
     mount --rbind /run/lab-lib /var/lib`
-  return `nsenter --target "$(cat /run/lab-files.pid)" --mount -- sh -ec ${quoted(script)}`
+  return `nsenter --target "$(cat /run/lab-files.pid)" --mount -- sh -ec ${shellQuote(script)}`
 }

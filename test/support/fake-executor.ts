@@ -1,7 +1,7 @@
 // A fake executor for tests and the cluster simulation. Containers are entries in a map, operations
 // take time on the injected clock, and failures occur only when a test requests them. Like a real
 // engine, it outlives the agents that use it.
-import { containerName } from '../../services/model/task.ts'
+import { containerName } from '../../services/task/task.ts'
 import { make } from '../../proto/codec.ts'
 import {
   type ContainerStatus,

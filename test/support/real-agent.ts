@@ -30,7 +30,7 @@ import { systemPinDirectory } from '../../runtime/pinned-file.ts'
 import { systemPrivateFiles } from '../../runtime/private-files.ts'
 import { newId, systemRandom } from '../../runtime/random.ts'
 import { RegistryRateLimits } from '../../services/docker/images/rate-limits.ts'
-import { stateName } from '../../services/model/task.ts'
+import { stateName } from '../../services/task/task.ts'
 import { anAssignment, FakeNetworks } from '../agent/builders.ts'
 
 type Networking = Awaited<ReturnType<FakeNetworks['prepare']>>

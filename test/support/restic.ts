@@ -15,7 +15,7 @@ import {
 import { delimiter, join } from 'node:path'
 import type { Test } from 'tap'
 import { newRepository } from '../../agent/volumes/restic/new-repository.ts'
-import { DEFAULT_PASSWORD } from '../../services/model/backup-password.ts'
+import { DEFAULT_PASSWORD } from '../../services/backup/password.ts'
 import { systemRandom } from '../../runtime/random.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
 

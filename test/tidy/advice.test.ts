@@ -56,6 +56,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'service revert': 'test/e2e/commands/services.ts',
   'service scale': 'test/e2e/commands/services.ts',
   'stack checkpoint': 'test/e2e/commands/stacks.ts',
+  'stack clone': 'test/histories/clone-past.slow.test.ts',
   'stack rollback': 'test/e2e/commands/stacks.ts',
   'stack start': 'test/e2e/commands/stacks.ts',
   'stack backup': 'test/e2e/commands/storage.ts',
@@ -66,6 +67,7 @@ const TRIED: Readonly<Record<string, string>> = {
   'swarm update': 'test/cli/advice.test.ts',
   'token rm': 'test/e2e/commands/access.ts',
   'user cert': 'test/e2e/commands/access.ts',
+  'node drain': 'test/histories/safe-advice.slow.test.ts',
   'volume accept': 'test/e2e/commands/storage.ts',
   'volume backup': 'test/cli/advice.test.ts',
   'volume create': 'test/cli/advice.test.ts',
@@ -83,7 +85,6 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'manager repair': 'hosts of the lab need --data-dir; test/e2e/wal.slow.test.ts gives it',
   'network create':
     'it needs a configuration on the engines; test/e2e/local-networks.slow.test.ts has one',
-  'node drain': 'it repeats the command that failed',
   'node rm': 'the message does not name a node; test/e2e/wal.slow.test.ts removes one',
   'proxy update': 'users fill in the options to change',
   restart: 'users must first make room on a node',
@@ -92,7 +93,7 @@ const NOT_TRIED: Readonly<Record<string, string>> = {
   'service create': 'it repeats the command with --force',
   'service rm': 'it removes the service instead of fixing a problem',
   'service rollback':
-    'it needs the loops of a manager; test/manager/loops/updates.test.ts rolls back',
+    'it needs the loops of a manager; test/manager/controller/updates.test.ts rolls back',
   'service update': 'users fill in the options to change',
   'swarm ca': 'it retries the rejected operation at a later time',
   'swarm init': 'every e2e test begins with it',

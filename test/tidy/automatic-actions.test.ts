@@ -6,9 +6,9 @@ import t from 'tap'
 import { readFileSync, readdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { leaderTerm } from '../../manager/leader-term.ts'
-import { NODE_STATES } from '../../services/model/enum-names.ts'
-import { actionText } from '../../services/model/event.ts'
-import { stateFromName } from '../../services/model/task.ts'
+import { NODE_STATES } from '../../services/kinds/enum-names.ts'
+import { actionText } from '../../services/events/event.ts'
+import { stateFromName } from '../../services/task/task.ts'
 import { World } from '../manager/world.ts'
 
 const root = resolve(import.meta.dirname, '../..')
@@ -64,6 +64,7 @@ const ROW_OF_LOOP: Readonly<Record<string, string>> = {
 const LOOPS_WITHOUT_ROW: Readonly<Record<string, string>> = {
   addresses: 'keeps an index in memory',
   allocator: 'assigns the addresses and ports that a spec requests',
+  clones: 'carries out `stack clone`, and `stack rm` for a sealed copy',
   encryption: 'carries out `network encrypt`',
   'failover-readiness': 'only reports',
   'file-copies': 'only reports',
@@ -73,7 +74,8 @@ const LOOPS_WITHOUT_ROW: Readonly<Record<string, string>> = {
   'seed-reverts': 'carries out a rollback',
   'set-aside': 'carries out `stack rm`, and measures data',
   timekeeper: 'corrects stored timestamps',
-  'volume-mover': 'carries out the moves and restores that a user or another loop starts',
+  'volume-mover':
+    'carries out the moves, restores and rollbacks that a user or another loop starts',
   withdrawal: 'is a step of every planned stop',
 }
 

@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import type { stopTask } from '../../manager/gate/stop.ts'
-import type { StopCause } from '../../services/model/stop-cause.ts'
+import type { StopCause } from '../../services/task/stop-cause.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 const SOURCES = ['manager', 'services'].flatMap(module =>
@@ -25,17 +25,19 @@ t.test('only the gate sets a desired state that can stop a task', async t => {
     /(?<![.\w])desiredState(?:,| }|: (?!TaskState\.(?:READY|RUNNING)\b|[^\n]*#goal))|\.desiredState = /
   t.same(filesWith(write), [
     'manager/gate/stop.ts',
+    // Tasks that exist only in the scheduler's view.
+    'manager/scheduler/priority/held-places.ts',
+    'manager/scheduler/priority/trial-recorder.ts',
     // Standalone containers.
     'manager/workloads/containers/recreate.ts',
     // Tasks that exist only in the scheduler's view.
     'manager/workloads/drain/replacements.ts',
     // The first desired state of a new task.
     'manager/workloads/orchestrator/new-task.ts',
-    // Tasks that exist only in the scheduler's view.
-    'manager/workloads/scheduler/priority/held-places.ts',
-    'manager/workloads/scheduler/priority/trial-recorder.ts',
+    // New tasks that have already completed.
+    'manager/workloads/stack/seal/first-start.ts',
     // Copies a task.
-    'services/model/task-fields.ts',
+    'services/task/fields.ts',
   ])
 })
 
@@ -51,7 +53,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'api/service/replace.ts': 'lost',
     'api/volume/release.ts': 'volume',
     'certificates/acme/dns-hook.ts': 'request',
-    'data/cluster-restore/state.ts': 'restore',
+    'cluster-backup/restore/state.ts': 'restore',
     'data/volumes/move/successors.ts': 'volume',
     'data/volumes/stop-tasks.ts': 'volume,backup',
     // The old holder in a handover. A pruned service is stopped after its own group check.
@@ -72,7 +74,7 @@ t.test('every stop outside the decision of a slot has a documented cause', async
     'workloads/orchestrator/step-stop.ts': 'update',
     'workloads/orchestrator/stopped.ts': 'request',
     'workloads/rollout/loop.ts': 'request',
-    'workloads/scheduler/priority/evictions.ts': 'eviction',
+    'scheduler/priority/evictions.ts': 'eviction',
     'workloads/joint-stop/advance.ts': 'request',
   })
 })
@@ -130,11 +132,12 @@ t.test(
 
 t.test('no decision depends on the wording of why a task stopped first', async t => {
   t.same(filesWith(/leaving\??\.stopFirst\b/), [
-    // These display it.
+    // Displays it.
     'manager/state/store/events/derive.ts',
+    // Converts tasks that an earlier release has stopped.
+    'manager/upgrade/records.ts',
+    // These display it.
     'manager/workloads/orchestrator/one-off.ts',
-    // Reads tasks that an earlier release has stopped.
-    'services/model/stop-cause.ts',
-    'services/model/task-shutdown.ts',
+    'services/task/shutdown.ts',
   ])
 })

@@ -17,19 +17,19 @@ const DECIDERS = [
 /** The declarations that the deciders may reach, with the reason. */
 const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   'the recogniser of databases keeps a second writer off a node': [
-    'services/model/databases.ts#commonDatabaseMount',
+    'services/data/databases.ts#commonDatabaseMount',
   ],
-  'only lengthens a drain wait, up to its limit': ['services/model/idle-drain.ts#isDiscoverable'],
+  'only lengthens a drain wait, up to its limit': ['services/task/idle-drain.ts#isDiscoverable'],
   'only chooses the lines that a message quotes': ['services/logs/crash-output.ts#errorIndex'],
   'expands the templates that the user wrote': ['services/template/expand.ts#expandContainer'],
-  'compares two commands, to find services that are alike': ['services/model/group.ts#programOf'],
+  'compares two commands, to find services that are alike': ['services/group/group.ts#programOf'],
   'compares two revisions, to keep a moving port from other data': [
-    'manager/nodes/routes/served-data.ts#keyOf',
+    'manager/routes/served-data.ts#keyOf',
   ],
   "copies the user's variables and command to a step": [
     'manager/workloads/rollout/steps.ts#stepContainer',
   ],
-  'lists directories for temporary files': ['services/model/kept-volumes.ts#SCRATCH'],
+  'lists directories for temporary files': ['services/data/kept-volumes.ts#SCRATCH'],
 }
 
 const roots = DECIDERS.flatMap(directory =>

@@ -80,8 +80,8 @@ function unfitForBrowsers(entries: readonly string[]): string[] {
 
 t.test('the console imports neither Node.js modules nor codecs, even transitively', async t => {
   t.same(unfitForBrowsers(sourcesOf('web').filter(path => !path.endsWith('vite.config.ts'))), [])
-  const unfit = unfitForBrowsers([join(root, 'services/model/volume-policy.ts')])
-  t.ok(unfit.includes('services/model/volume-policy.ts loads v1'))
+  const unfit = unfitForBrowsers([join(root, 'services/backup/volume-policy.ts')])
+  t.ok(unfit.includes('services/backup/volume-policy.ts loads v1'))
   t.ok(unfit.includes('proto/codec.ts loads protobufjs/minimal.js'), 'imports are followed')
 })
 
@@ -93,14 +93,20 @@ const MANAGER_LAYERS = [
   'metrics',
   'state',
   'gate',
-  'loops',
+  'controller',
   'allocator',
+  'revisions',
+  'routes',
   'nodes',
+  'images',
   'access',
   'data',
+  'scheduler',
+  'relocation',
   'workloads',
   'certificates',
   'alerts',
+  'cluster-backup',
   'git',
   'drill',
   'upgrade',
@@ -151,7 +157,7 @@ t.test('a layer of the manager imports only lower layers', async t => {
 })
 
 t.test('the folders within a layer form no cycle', async t => {
-  for (const layer of ['state', 'nodes', 'data', 'workloads', 'workloads/stack']) {
+  for (const layer of ['state', 'nodes', 'data', 'relocation', 'workloads', 'workloads/stack']) {
     const imported = importsBetweenFolders(`manager/${layer}`)
     t.ok(imported.size > 1)
     t.same(inCycles(imported), [], layer)

@@ -1,7 +1,7 @@
 // Finds code that depends on English wording: comparisons or searches in which either the value's
 // name suggests a message, or the pattern contains several words.
 import { type ESTree, parseSync, Visitor } from 'vite'
-import type { StopCause } from '../../services/model/stop-cause.ts'
+import type { StopCause } from '../../services/task/stop-cause.ts'
 
 const MESSAGE =
   /^(message|error|err|details?|cause|why|problem|warning|summary|blockedBy|obstacle)$|[a-z](Message|Error)$/

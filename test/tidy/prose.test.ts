@@ -15,7 +15,7 @@ const SOURCES = ['agent', 'cli', 'daemon', 'manager', 'proto', 'runtime', 'servi
  * that text.
  */
 const EXCEPTIONS = {
-  'the previous release': ['services/model/released-messages.ts'],
+  'the previous release': ['services/events/released-messages.ts'],
   "users' programs": ['services/logs/crash-output.ts'],
   'the engine or a registry': [
     'agent/disk/engine-storage.ts',
@@ -31,7 +31,7 @@ const EXCEPTIONS = {
     'services/docker/images/named-copy.ts',
     'manager/nodes/engines/registry.ts',
     'services/docker/images/rate-limits.ts',
-    'services/model/task-error.ts',
+    'services/task/error.ts',
   ],
   'the kernel': ['agent/memory/kill-log.ts'],
   'tools of the host': [
@@ -48,7 +48,8 @@ const EXCEPTIONS = {
     'agent/volumes/local-copy/tools.ts',
     'agent/volumes/restic/',
     'agent/volumes/rsync.ts',
-    'cli/attempt/checkout.ts',
+    'cli/git-deploy/checkout.ts',
+    'cli/stack/program-output.ts',
     'cli/stack/sops.ts',
     'daemon/git/workspace.ts',
     'daemon/git/remote.ts',

@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import t from 'tap'
-import { STACK_LABEL } from '../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../services/project/compose-project.ts'
 import { SimulatedCluster } from '../histories/cluster.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
@@ -34,7 +34,7 @@ for (const release of [1, 2, 3, 4]) {
   await cluster.run(90_000)
 }
 const host = await servedSimulation(t, cluster)
-const { page, faults } = await watchedPage(await browserFor(t), [host])
+const { page } = await watchedPage(await browserFor(t), [host])
 const user = new ConsoleUser(page)
 const go = (path: string): Promise<unknown> => page.goto(`http://${host}/#${path}`)
 const image = (): string | undefined =>
@@ -134,15 +134,6 @@ t.test('the stack rollback shows its plan, and brings back the file of its revis
   t.equal(image(), 'web:1')
   await user.follow('Edit')
   await user.sees('# Release 1')
-})
-
-t.test('the addresses that 0.5 had for routes still work', async t => {
-  await go('/domains')
-  await user.heading('Routes')
-  await page.locator('#places [aria-current=page]').getByText('Routes').waitFor()
-  await go('/domains/requests?route=a')
-  await user.heading(/requests/i)
-  t.same(faults, [])
 })
 
 t.test('rollouts that hold a revision back, and files that are not stored', async t => {

@@ -10,7 +10,7 @@ import type { UserCalls } from '../../daemon/api/https/site.ts'
 import { accessHandlers } from '../../manager/access/handlers.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
 import type { AttemptHistory } from '../../manager/git/history/history.ts'
-import { explain } from '../../manager/workloads/scheduler/explain.ts'
+import { explain } from '../../manager/scheduler/explain.ts'
 import { make } from '../../proto/codec.ts'
 import {
   type LogsRequest,

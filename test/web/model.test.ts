@@ -15,7 +15,7 @@ import {
   v1,
 } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { PermissionSet } from '../../services/model/permissions.ts'
+import { PermissionSet } from '../../services/permissions/permissions.ts'
 import { partsOf } from '../../web/model/ansi.ts'
 import { displayStateOf, taskStatusLabel } from '../../web/model/display-state.ts'
 import { matchesFilter } from '../../web/model/map-filter.ts'
@@ -35,6 +35,7 @@ import { decodeSeries, joined, newestOf, sumOf } from '../../web/model/usage.ts'
 import { ClusterMirror } from '../../web/live/replica.ts'
 import { rowOf } from '../../daemon/api/console/rows.ts'
 import { aNode, aService, aTask } from '../manager/world.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 const web = aService('web', { replicated: { replicas: 2 } })
 const service = rowOf('service', web)
@@ -212,7 +213,9 @@ t.test('the map filters tasks by service and state', async t => {
 
 t.test('a paused update suggests next steps', async t => {
   const at = (state: UpdateState, hasPrevious = true) =>
-    pausedText({ rollout: null, updateStatus: make(v1.UpdateStatus, { state }), hasPrevious })
+    pausedText(
+      withStage({ rollout: null, updateStatus: make(v1.UpdateStatus, { state }), hasPrevious }),
+    )
   t.match(at(UpdateState.UPDATE_PAUSED), 'Roll back, or edit the service')
   t.match(at(UpdateState.UPDATE_PAUSED, false), 'Edit the service')
   t.match(at(UpdateState.ROLLBACK_PAUSED), /Edit the service.*resume the rollback/)

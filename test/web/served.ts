@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net'
 import type { Test } from 'tap'
 import type { ConsoleSite } from '../../daemon/api/https/site.ts'
-import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
+import { ALL_PERMISSIONS } from '../../services/permissions/permissions.ts'
 import { ANNA } from './harbour.ts'
 
 /** Returns the console's host and port. Stops the server and the cluster when the test ends. */

@@ -9,6 +9,7 @@ import { MASK, maskEntry } from '../../services/format/masking.ts'
 import { policyText } from '../../web/model/policy.ts'
 import { type PortHosts, portLabel, portUrl } from '../../web/model/ports.ts'
 import { currentFailure } from '../../web/model/trouble.ts'
+import { withStage } from '../../manager/upgrade/rollouts.ts'
 
 const port = (init: InitOf<typeof v1.Port>) =>
   make(v1.Port, { published: 8_080, target: 80, ...init })
@@ -47,7 +48,7 @@ t.test('a variable is masked, unless the manager has hidden it', async t => {
 t.test('a rollback is described by the rollback policy', async t => {
   const spec = { update: { parallelism: 1 }, rollback: { parallelism: 3 } }
   const text = (state: UpdateState) =>
-    policyText(make(v1.Service, { spec, updateStatus: { state } }))
+    policyText(withStage(make(v1.Service, { spec, updateStatus: { state } })))
   t.match(text(UpdateState.UPDATING), /^1 task at a time.*the update pauses/)
   t.match(text(UpdateState.ROLLBACK_STARTED), /^3 tasks at a time.*the rollback pauses/)
   t.match(text(UpdateState.ROLLBACK_PAUSED), /^3 tasks at a time/)

@@ -4,7 +4,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import t from 'tap'
-import { ALL_PERMISSIONS } from '../../services/model/permissions.ts'
+import { ALL_PERMISSIONS } from '../../services/permissions/permissions.ts'
 import { accessibilityViolations, browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'
 import { Harbour } from './harbour.ts'

@@ -1,8 +1,8 @@
 // Goal: the console backs up and restores a stack as one set, and restores a removed volume.
 // Method: drive Chromium against the real leader and simulated nodes.
 import t from 'tap'
-import { backupsOf } from '../../services/model/backup-destinations.ts'
-import { isDesired, isServing } from '../../services/model/task.ts'
+import { backupsOf } from '../../services/backup/destinations.ts'
+import { isDesired, isServing } from '../../services/task/task.ts'
 import { SimulatedCluster } from '../histories/cluster.ts'
 import type { Repositories } from '../histories/node-backups.ts'
 import { mountsOf } from '../histories/node.ts'

@@ -2,7 +2,7 @@
 // Method: drive Chromium against the real leader, and run the CLI between two clicks.
 import t from 'tap'
 import { NodeAvailability, TaskState } from '../../proto/index.ts'
-import { isDesired } from '../../services/model/task.ts'
+import { isDesired } from '../../services/task/task.ts'
 import { SimulatedCluster } from '../histories/cluster.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { ConsoleUser } from './console-user.ts'

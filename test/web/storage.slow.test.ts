@@ -2,8 +2,8 @@
 // without the command line.
 // Method: drive Chromium against the simulated cluster, and check what the managers stored.
 import t from 'tap'
-import { environmentOf } from '../../services/model/backup-repository.ts'
-import { destinationNames } from '../../services/model/backup-destinations.ts'
+import { environmentOf } from '../../services/backup/repository.ts'
+import { destinationNames } from '../../services/backup/destinations.ts'
 import { browserFor, watchedPage } from './browser.ts'
 import { Harbour } from './harbour.ts'
 import { servedHost } from './served.ts'

@@ -10,7 +10,7 @@ import {
 } from '../../manager/data/volumes/backup/settings.ts'
 import { make } from '../../proto/codec.ts'
 import { v1, type VolumeBackup } from '../../proto/index.ts'
-import { environmentOf, locationOf } from '../../services/model/backup-repository.ts'
+import { environmentOf, locationOf } from '../../services/backup/repository.ts'
 import {
   credentialsFile,
   locationText,
@@ -64,7 +64,7 @@ t.test('saving an unedited schedule changes nothing', async t => {
   t.same(intervalOptions(form.every)[0], ['1h30m', 'Every 1h30m'])
 })
 
-t.test('every mode replaces every other, in a request that 0.4 accepts', async t => {
+t.test('every mode replaces every other', async t => {
   const modes = ['auto', 'live', 'pause', 'stop'] as const
   let stored = aBackup({ repository: '/mnt/db' })
   for (const mode of modes.flatMap(first => modes.flatMap(second => [first, second]))) {

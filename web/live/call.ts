@@ -10,9 +10,10 @@ import type {
   StackFiles,
 } from '../../proto/console.ts'
 import type { DeployStackResponse, WhoAmIResponse } from '../../proto/index.ts'
+import { decodeUtf8 } from '../../runtime/decode.ts'
 import { StatusError } from '../../runtime/errors.ts'
-import { SESSION_HEADER } from '../../services/model/console-session.ts'
-import type { NetworkFinding } from '../../services/model/network-doctor.ts'
+import { SESSION_HEADER } from '../../services/permissions/console-session.ts'
+import type { NetworkFinding } from '../../services/net/doctor.ts'
 import { sessionToken } from './session-token.ts'
 import { addWarnings, type WarningFields } from './warnings.ts'
 
@@ -104,7 +105,7 @@ export function bytesOf(data: Uint8Array): Uint8Array {
 
 /** Decodes a byte field of a response as UTF-8. */
 export function textOf(data: Uint8Array): string {
-  return new TextDecoder().decode(bytesOf(data))
+  return decodeUtf8(bytesOf(data))
 }
 
 function service<K extends ServiceName>(name: K): CallsOf<K> {

@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks'
 import type { ListCheckpointsResponse } from '../../proto/index.ts'
-import { isBusy } from '../../services/model/checkpoint.ts'
+import { isBusy } from '../../services/data/checkpoint.ts'
 import { control } from './call.ts'
 import { type QueryState, useQuery } from './query.ts'
 

@@ -2,7 +2,7 @@
 // disconnect.
 import type { ConsoleErrorResponse, ConsoleUpdate } from '../../proto/console.ts'
 import { messageOf } from '../../runtime/errors.ts'
-import { SESSION_HEADER } from '../../services/model/console-session.ts'
+import { SESSION_HEADER } from '../../services/permissions/console-session.ts'
 
 /**
  * The connection state. `closed` means that the manager denied access, so the client does not

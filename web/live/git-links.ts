@@ -41,14 +41,14 @@ export function useGitLinks(stack?: string): GitLinksQuery {
   return { ...state, reload: () => setReloads(count => count + 1) }
 }
 
-/** A leader of the previous release has no links. */
+/** Returns no links if the user may not view any. */
 export async function readLinks(stack?: string): Promise<readonly GitLinkStatus[]> {
   try {
     const { links } = await control.listGitLinks({})
     const wanted = stack?.toLowerCase()
     return links.filter(each => !wanted || linkedStack(each).toLowerCase() === wanted)
   } catch (error) {
-    if (hasCode(error, 'Unimplemented', 'PermissionDenied')) return []
+    if (hasCode(error, 'PermissionDenied')) return []
     throw error
   }
 }

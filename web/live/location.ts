@@ -1,13 +1,10 @@
 // The page's location, which is stored in the URL fragment: `#/services/ID/edit?section=routes`.
 import { useHashLocation } from 'wouter-preact/use-hash-location'
 
-/**
- * The router's location hook. Unlike wouter's own hook, it omits the query from the path. Bookmarks
- * may still have `/domains`, which was the path of the routes up to 0.5.
- */
+/** The router's location hook. Unlike wouter's own hook, it omits the query from the path. */
 export function usePath(): ReturnType<typeof useHashLocation> {
   const [target, navigate] = useHashLocation()
-  return [target.replace(/\?.*/s, '').replace(/^\/domains\b/, '/routes'), navigate]
+  return [target.replace(/\?.*/s, ''), navigate]
 }
 
 /** Returns the query parameters in the URL fragment. */

@@ -1,5 +1,9 @@
 // The current user's permissions, used to hide actions that the manager would deny.
-import { ALL_STACKS, type Permission, PermissionSet } from '../../services/model/permissions.ts'
+import {
+  ALL_STACKS,
+  type Permission,
+  PermissionSet,
+} from '../../services/permissions/permissions.ts'
 import { currentUser } from './session.ts'
 
 const permissions = (): PermissionSet => new PermissionSet(currentUser.value?.grants ?? [])

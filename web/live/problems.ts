@@ -2,7 +2,7 @@
 import { equal } from '../../runtime/equal.ts'
 import { messageOf } from '../../runtime/errors.ts'
 import { control } from './call.ts'
-import { problems, problemsError } from './store.ts'
+import { copyProblems, problems, problemsError } from './store.ts'
 
 const PAUSE_MS = 2_000
 const PAUSE_MAX_MS = 10_000
@@ -15,6 +15,8 @@ export async function loadProblems(): Promise<number> {
   try {
     const response = await control.listProblems({})
     if (!equal(response.problems, problems.peek())) problems.value = response.problems
+    if (!equal(response.copyProblems, copyProblems.peek()))
+      copyProblems.value = response.copyProblems
     problemsError.value = ''
   } catch (thrown) {
     problemsError.value = messageOf(thrown)

@@ -1,4 +1,4 @@
-import { SESSION_PROTOCOL } from '../../services/model/console-session.ts'
+import { SESSION_PROTOCOL } from '../../services/permissions/console-session.ts'
 import { sessionToken } from './session-token.ts'
 
 /** Opens a WebSocket connection to the manager that serves the page. */

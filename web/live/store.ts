@@ -10,7 +10,7 @@ import type {
 import type { Problem } from '../../proto/index.ts'
 import { Cadence } from '../../runtime/cadence.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
-import { nameOf, nodeName } from '../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../services/kinds/object-names.ts'
 import { type ServiceView, serviceView } from '../model/service.ts'
 import { follow, reloadFeed, type ConnectionState } from './feed.ts'
 import { ManagerFailover } from './failover.ts'
@@ -53,7 +53,10 @@ export const problemsError = signal<string | undefined>(undefined)
 export const problemCount = computed(() => problemLines(problems.value).length)
 /** Without a leader, the change stream stays open, but may miss what the other managers store. */
 export const isLeaderless = computed(() => problems.value.some(({ code }) => code === 'no-leader'))
-const problemsById = computed(() => Map.groupBy(problems.value, ({ id }) => id))
+/** The problems of sealed copies appear only with their own objects. */
+export const copyProblems = signal<readonly Problem[]>([])
+export const allProblems = computed(() => [...problems.value, ...copyProblems.value])
+const problemsById = computed(() => Map.groupBy(allProblems.value, ({ id }) => id))
 
 /** Returns the objects of one kind, sorted by name. */
 export function named<K extends 'network' | 'secret' | 'config' | 'volume'>(

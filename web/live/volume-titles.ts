@@ -1,5 +1,5 @@
 import { computed } from '@preact/signals'
-import { withVolumeTitles } from '../../services/model/volume-title.ts'
+import { withVolumeTitles } from '../../services/data/volume-title.ts'
 import { tables } from './store.ts'
 
 const volumes = computed(() => [...tables.volume.value.values()])

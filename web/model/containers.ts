@@ -4,7 +4,7 @@ import { type Node, TaskState } from '../../proto/index.ts'
 import { addTo } from '../../runtime/collections.ts'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { type DisplayState, displayStateOf, isWanted, taskStatusLabel } from './display-state.ts'
-import { identifies } from '../../services/model/id-reference.ts'
+import { identifies } from '../../services/kinds/id-reference.ts'
 
 export interface ContainerView extends ConsoleContainerDetails {
   readonly name: string

@@ -2,7 +2,7 @@
 // failure with the rescheduled tasks, or the repeated failures of a task.
 import type { Event } from '../../proto/index.ts'
 import { addTo } from '../../runtime/collections.ts'
-import { actionText } from '../../services/model/event.ts'
+import { actionText } from '../../services/events/event.ts'
 import { count } from './text.ts'
 
 export interface EventGroup {

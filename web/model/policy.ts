@@ -1,8 +1,13 @@
 import type { ConsoleServiceRow } from '../../proto/console.ts'
 import { UpdateFailureAction, UpdateOrder } from '../../proto/index.ts'
-import type { RolloutRecord } from '../../services/model/rollout-record.ts'
-import { isPaused, isPausedManually, isRollback, isUpdating } from '../../services/model/update.ts'
-import { WATCH_MS } from '../../services/model/working-revision.ts'
+import type { RolloutRecord } from '../../services/release/rollout-record.ts'
+import {
+  isPaused,
+  isPausedManually,
+  isRollback,
+  isUpdating,
+} from '../../services/release/update.ts'
+import { WATCH_MS } from '../../services/release/working-revision.ts'
 import { hasDefaultMonitor } from '../../services/spec/default-monitor.ts'
 import { count } from './text.ts'
 import { span } from './time.ts'

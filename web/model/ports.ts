@@ -1,7 +1,7 @@
 // Describes published ports, and finds the URLs at which a browser can reach them.
 import { type Port, PortProtocol, PublishMode } from '../../proto/index.ts'
 import { protocolName } from '../../services/format/ports.ts'
-import { addressesOf, bindsSubnet } from '../../services/model/port.ts'
+import { addressesOf, bindsSubnet } from '../../services/net/port.ts'
 import { contains, tryIpToNumber } from '../../services/net/ip.ts'
 
 export type DisplayedPort = Pick<Port, 'published' | 'target' | 'protocol' | 'hostIp' | 'mode'>

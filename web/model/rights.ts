@@ -1,5 +1,5 @@
 import type { Annotations } from '../../proto/index.ts'
-import { stacksOfLabels } from '../../services/model/compose-project.ts'
+import { stacksOfLabels } from '../../services/project/compose-project.ts'
 
 /**
  * Returns the stack of an object. An object outside any stack is treated as a stack with the

@@ -1,7 +1,7 @@
 // Converts between a role, the fields of its dialog and the equivalent command.
 import type { Grant, Role } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
-import { ALL_STACKS } from '../../services/model/permissions.ts'
+import { ALL_STACKS } from '../../services/permissions/permissions.ts'
 
 /** The fields of the role dialog. Lists are separated by commas or white space. */
 export interface RoleDraft {

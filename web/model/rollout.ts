@@ -10,13 +10,13 @@ import {
   RolloutStage,
   RolloutVerdict,
 } from '../../proto/index.ts'
-import { rolloutOf } from '../../services/model/rollout-record.ts'
-import { reasonDetail, reasonText, responsesText } from '../../services/model/rollout-text.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { rolloutOf } from '../../services/release/rollout-record.ts'
+import { reasonDetail, reasonText, responsesText } from '../../services/release/rollout-text.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import type { DisplayState } from './display-state.ts'
 import { count } from './text.ts'
 import { span } from './time.ts'
-import { stepsOf } from '../../services/model/pre-start.ts'
+import { stepsOf } from '../../services/release/pre-start.ts'
 
 export interface Phase {
   readonly look: DisplayState
@@ -45,7 +45,7 @@ export function phasesOf(service: ConsoleServiceRow, nowMs: number): readonly Ph
     const text = canaryLeft(rollout, waits, nowMs) || capitalize(waits) || progress
     return { look: 'starting', name, text }
   })
-  // Reports written by an earlier release do not identify their phase.
+  // A report that has only a text does not identify its phase.
   const others = reports.filter(({ code }) => code === RolloutCode.REASON_TEXT)
   return [...others.map((each): Phase => ({ look: 'done', name: detail(each), text: '' })), ...rows]
 }

@@ -1,7 +1,8 @@
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { JobResult, type JobRun, type Service, TaskState } from '../../proto/index.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import type { DisplayState } from './display-state.ts'
+import { isManual } from '../../services/schedule/manual.ts'
 
 /** Returns a job's runs, newest first: queued runs, the current run, then finished runs. */
 export function runsOf({ runs }: Pick<Service, 'runs'>): readonly JobRun[] {
@@ -53,9 +54,11 @@ function progressOf(tasks: readonly RunTask[]): RunStatus {
 }
 
 /**
- * Formats a job's schedule, e.g. `at 0 3 * * * (Europe/Berlin)`. Empty if the job has no schedule.
+ * Formats a job's schedule, e.g. `at 0 3 * * * (Europe/Berlin)`. Empty if it is never due.
  */
 export function scheduleText({ spec }: Pick<Service, 'spec'>): string {
   const schedule = spec?.schedule
-  return schedule ? `at ${schedule.cron} (${schedule.timeZone || 'UTC'})` : ''
+  return schedule && !isManual(schedule)
+    ? `at ${schedule.cron} (${schedule.timeZone || 'UTC'})`
+    : ''
 }

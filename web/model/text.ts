@@ -1,12 +1,12 @@
+import { scaledSize } from '../../services/format/size.ts'
 import { imageText } from '../../services/format/image.ts'
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 
 /** Formats a size such as `512 MB`, in powers of 1,000 or, for memory, 1,024. */
 export function size(bytes: number, step: 1_000 | 1_024 = 1_000): string {
-  let [value, unit] = [bytes, 0]
-  for (; value >= step && unit < UNITS.length - 1; unit++) value /= step
-  return `${value >= 100 || unit === 0 ? Math.round(value) : Number(value.toPrecision(2))} ${UNITS[unit] ?? ''}`
+  const { value, unit } = scaledSize(bytes, step, UNITS)
+  return `${value >= 100 || unit === 'B' ? Math.round(value) : Number(value.toPrecision(2))} ${unit}`
 }
 
 const NUMBER = new Intl.NumberFormat('en')

@@ -1,5 +1,5 @@
 import type { GetManagerStatusResponse } from '../../proto/index.ts'
-import { isHealthyManager, NO_ETCD_ACCESS, tolerance } from '../../services/model/quorum.ts'
+import { isHealthyManager, NO_ETCD_ACCESS, tolerance } from '../../services/node/quorum.ts'
 import { count } from './text.ts'
 
 /** Describes how many manager failures the cluster tolerates. */

@@ -1,7 +1,7 @@
 // Selects the tasks that explain why a service is not running properly.
 import type { ConsoleTaskRow } from '../../proto/console.ts'
 import { TaskState } from '../../proto/index.ts'
-import { STABLE_RUN_MS } from '../../services/model/crash.ts'
+import { STABLE_RUN_MS } from '../../services/task/crash.ts'
 import type { ServiceView } from './service.ts'
 import { historyOf, isCurrent } from './slots.ts'
 

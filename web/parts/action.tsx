@@ -3,7 +3,7 @@
 import type { LucideIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import { isStalePlan } from '../live/plan.ts'
 import { useCall } from '../live/query.ts'
 import { clearWarnings } from '../live/warnings.ts'

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact'
-import type { Permission } from '../../services/model/permissions.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
 import { may, mayInAnyStack } from '../live/permissions.ts'
 
 /** Renders its children only if the user has the permission. */

@@ -1,8 +1,8 @@
 // Warns that the next deploy of a stack undoes a change made outside its Compose file.
 import type { ComponentChildren } from 'preact'
 import type { Annotations } from '../../proto/index.ts'
-import { STACK_LABEL } from '../../services/model/compose-project.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { STACK_LABEL } from '../../services/project/compose-project.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { readLinks } from '../live/git-links.ts'
 import { useQuery } from '../live/query.ts'
 import { tables } from '../live/store.ts'

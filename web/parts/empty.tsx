@@ -1,6 +1,6 @@
 import { Inbox, Layers, type LucideIcon, Plus } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
-import type { Permission } from '../../services/model/permissions.ts'
+import type { Permission } from '../../services/permissions/permissions.ts'
 import { mayInAnyStack } from '../live/permissions.ts'
 import { LinkButton } from './button.tsx'
 import { Command } from './command.tsx'

@@ -1,6 +1,6 @@
 import { Fragment } from 'preact'
 import type { Event } from '../../proto/index.ts'
-import { actionText, eventDetail } from '../../services/model/event.ts'
+import { actionText, eventDetail } from '../../services/events/event.ts'
 import { nodeNameOf, tables, tasksByService } from '../live/store.ts'
 import { plain } from '../model/ansi.ts'
 import { type EventGroup, isBadNews, outcomeSuffix } from '../model/event-groups.ts'

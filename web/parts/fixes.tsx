@@ -1,8 +1,8 @@
 // Buttons that fix a failing or pending workload.
 import { Pencil, Wrench } from 'lucide-preact'
 import type { FixStep, Suggestion } from '../../proto/index.ts'
-import { performStep } from '../../services/model/fix-steps.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { performStep } from '../../services/status/fix-steps.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { control } from '../live/call.ts'
 import { may } from '../live/permissions.ts'
 import { tables } from '../live/store.ts'

@@ -2,7 +2,7 @@
 import { Menu, Search as SearchIcon } from 'lucide-preact'
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { usePath } from '../live/location.ts'
 import { logOut, currentUser } from '../live/session.ts'
 import {

@@ -1,4 +1,4 @@
-import { nodeName } from '../../services/model/object-names.ts'
+import { nodeName } from '../../services/kinds/object-names.ts'
 import { handOver, otherConsoles } from '../live/failover.ts'
 import { nodes } from '../live/store.ts'
 

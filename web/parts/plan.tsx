@@ -2,14 +2,16 @@
 import { type DeployStackResponse, StackChange, type StackStep } from '../../proto/index.ts'
 import {
   effectLines,
+  leftOverReason,
   markText,
   planWarnings,
   standingCountText,
 } from '../../services/format/plan.ts'
-import { isChange } from '../../services/model/stack-steps.ts'
+import { isChange } from '../../services/stack/steps.ts'
 import { Changes } from './changes.tsx'
-import { checkpointLines, takesCheckpoint } from '../../services/format/checkpoint.ts'
+import { checkpointLines, dataRollbackCommand } from '../../services/format/checkpoint.ts'
 import { shownStep } from '../../services/format/masking.ts'
+import { projectOfService } from '../../services/project/compose-project.ts'
 import './plan.css'
 
 const BADGES = new Map<number, readonly [word: string, look: string]>([
@@ -82,6 +84,8 @@ function Steps({
   if (steps.length === 0) return null
   const details = (step: StackStep, revealsValues: boolean): readonly string[] =>
     shownStep(step, plan, revealsValues).details.map(line => line.replace(/^task\.container\./, ''))
+  const stack = plan.services[0] ? projectOfService(plan.services[0]) : ''
+  const dataRollback = dataRollbackCommand(stack, plan.checkpoint)
   return (
     <ul>
       {steps.map(step => {
@@ -90,10 +94,13 @@ function Steps({
         return (
           <li key={`${kind} ${name}`}>
             <p>
-              {kind} <b>{name}</b> <span class={`badge ${look}`}>{word}</span>
+              {kind} <b>{name}</b>{' '}
+              <span class={`badge ${look}`}>
+                {step.isInactive ? `${leftOverReason(step)}, kept` : word}
+              </span>
               {replacesTasks && <span class="soft"> tasks will be replaced</span>}
             </p>
-            {effectLines(step, takesCheckpoint(plan.checkpoint)).map(line => (
+            {effectLines(step, { dataRollback }).map(line => (
               <p key={line} class="soft">
                 {line}
               </p>

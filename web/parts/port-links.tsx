@@ -1,7 +1,7 @@
 // Published ports and routes, as links wherever a browser can open them.
 import { ExternalLink } from 'lucide-preact'
 import type { Node, WebRoute } from '../../proto/index.ts'
-import { isConnected, nodeAddress } from '../../services/model/node.ts'
+import { isConnected, nodeAddress } from '../../services/node/node.ts'
 import { routeId } from '../../services/routes/identity.ts'
 import { routeUrl } from '../../services/routes/url.ts'
 import { cluster, nodes, tables } from '../live/store.ts'

@@ -13,7 +13,7 @@ import { TaskEnvironmentFix } from './last-lines.tsx'
 import { RollBack } from './roll-back.tsx'
 import { may } from '../live/permissions.ts'
 import { stackOf } from '../model/rights.ts'
-import { isRollback } from '../../services/model/update.ts'
+import { isRollback } from '../../services/release/update.ts'
 
 export function ProblemFixes({ problem }: { readonly problem: Problem }) {
   const { code, kind, id, output } = problem

@@ -17,7 +17,7 @@ import { actionsColumn, type Column, Table } from './table.tsx'
 import { Moment } from './time.tsx'
 import { StackRollback } from './stack-rollback.tsx'
 import { type ListCheckpointsResponse, CheckpointState } from '../../proto/index.ts'
-import { isSetAside } from '../../services/model/checkpoint.ts'
+import { isSetAside } from '../../services/data/checkpoint.ts'
 
 /** Delay before refetching, because a revision is written shortly after its spec. */
 const WRITTEN_MS = 500
@@ -89,13 +89,14 @@ const COLUMNS: readonly Column<PastRevision>[] = [
   { head: 'Author', cell: ({ author }) => author },
   {
     head: 'Changes',
-    cell: ({ changes, commit, message, result }) => (
+    cell: ({ changes, commit, imagesFrom, message, result }) => (
       <>
         {commit !== '' && (
           <p>
             Commit <code title={commit}>{shortCommit(commit)}</code>
           </p>
         )}
+        {imagesFrom !== '' && <p>Images from {imagesFrom}</p>}
         {message !== '' && <p>{message}</p>}
         <Changes changes={changes} />
         {result !== '' && (

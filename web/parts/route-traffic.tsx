@@ -1,7 +1,7 @@
 // The live request counts of routes, summed over the nodes.
 import type { RequestCounters, RouteTraffic } from '../../proto/index.ts'
 import { perSecond, uncountedTexts } from '../../services/format/route-traffic.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import { STATUS_CLASSES } from '../../services/routes/counters.ts'
 import { control } from '../live/call.ts'
 import { usePoll } from '../live/poll.ts'

@@ -1,7 +1,7 @@
 // Fuzzy search over all pages and objects.
 import { Search as SearchIcon } from 'lucide-preact'
 import { useId, useState } from 'preact/hooks'
-import { nameOf, nodeName } from '../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../services/kinds/object-names.ts'
 import { containers, projects } from '../live/containers.ts'
 import { named, nodeNameOf, nodes, services, tables } from '../live/store.ts'
 import { containerPath, projectPath } from '../model/containers.ts'

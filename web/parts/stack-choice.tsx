@@ -1,6 +1,6 @@
 // Assigns a new volume, network, secret or config to a stack.
-import { STACK_LABEL } from '../../services/model/compose-project.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { STACK_LABEL } from '../../services/project/compose-project.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { may } from '../live/permissions.ts'
 import { tables } from '../live/store.ts'
 import type { Binding } from './binding.ts'

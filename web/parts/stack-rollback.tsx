@@ -3,8 +3,8 @@ import { useState } from 'preact/hooks'
 import type { Checkpoint } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { restoreSummary } from '../../services/format/checkpoint.ts'
-import { shortCheckpointId } from '../../services/model/checkpoint.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { shortCheckpointId } from '../../services/data/checkpoint.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import { control } from '../live/call.ts'
 import { usePlan } from '../live/plan.ts'
 import { ConfirmDialog, DialogButton } from './action.tsx'
@@ -44,7 +44,7 @@ function RollbackDialog(props: StackRollbackProps & { readonly close: () => void
     () => control.rollBackStack({ ...request, dryRun: true }),
     [withData, checkpointId],
   )
-  // A 0.5 leader plans no restore, and would roll back only the code.
+  // Until its plan arrives, a rollback with data must not show the plan for the code alone.
   const plan = !isBusy && error === '' && (!withData || data?.checkpoint) ? data : undefined
   const choice = withData ? `--checkpoint ${shortCheckpointId(checkpointId)}` : `--to ${revision}`
   return (

@@ -1,6 +1,6 @@
 // Explains why a task is pending or why it was scheduled on its node, like `skein why`.
 import type { NodeVerdict, Suggestion } from '../../proto/index.ts'
-import { capitalize } from '../../services/model/enum-names.ts'
+import { capitalize } from '../../services/kinds/enum-names.ts'
 import { control } from '../live/call.ts'
 import { useQuery } from '../live/query.ts'
 import { plain } from '../model/ansi.ts'

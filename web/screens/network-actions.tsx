@@ -1,6 +1,6 @@
 import { Plus } from 'lucide-preact'
 import type { Network } from '../../proto/index.ts'
-import { nameOf } from '../../services/model/object-names.ts'
+import { nameOf } from '../../services/kinds/object-names.ts'
 import { control } from '../live/call.ts'
 import { may } from '../live/permissions.ts'
 import { cluster } from '../live/store.ts'

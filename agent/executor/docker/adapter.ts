@@ -21,7 +21,7 @@ import { CLUSTER, TASK_ID } from './labels.ts'
 import { linkArchive } from './links.ts'
 import { type ContainerListEntry, summaryOf } from './summary.ts'
 import { asObject, tryParseJson } from '../../../runtime/json.ts'
-import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../../services/net/label.ts'
 
 /**
  * Bounds on the number of containers that the engine creates or starts concurrently. Within these
@@ -33,10 +33,10 @@ const [MIN_STARTING, MAX_STARTING] = [RESOURCE_LIMITS.container_starts.limit, 8]
  * The engine events to subscribe to. Each health probe is an exec call that emits three events, but
  * only the `health_status` event with the probe's result is needed.
  */
-const WATCHED_EVENTS =
-  'create start restart kill die oom stop pause unpause rename update destroy health_status'.split(
-    ' ',
-  )
+const WATCHED_EVENTS = [
+  'create start restart kill die oom stop pause unpause rename update destroy health_status',
+  'connect disconnect',
+].flatMap(line => line.split(' '))
 /**
  * A create or start call that takes longer than this is assumed to be waiting for something other
  * than CPU.

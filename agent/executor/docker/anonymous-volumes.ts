@@ -3,16 +3,16 @@ import { make } from '../../../proto/codec.ts'
 import { type Mount, MountType, type Task, v1 } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { volumeTargetsOf } from '../../../services/docker/images/content.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
+import { normalPath } from '../../../services/data/host-path.ts'
 import {
   hasExplicitMount,
   isAnonymousMount,
   isScratchTarget,
-} from '../../../services/model/kept-volumes.ts'
+} from '../../../services/data/kept-volumes.ts'
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData, EngineAdapter } from './adapter.ts'
 import { type DataMarkDeps, isUnmarked } from '../../volumes/marks.ts'
-import { isStepTask } from '../../../services/model/pre-start.ts'
+import { isStepTask } from '../../../services/release/pre-start.ts'
 
 const GENERATED_NAME = /^[0-9a-f]{64}$/
 

@@ -2,7 +2,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type LogsQuery, type Task, v1 } from '../../../proto/index.ts'
 import { splitFrames } from '../../../services/docker/output-frames.ts'
-import { stacksOfLabels } from '../../../services/model/compose-project.ts'
+import { stacksOfLabels } from '../../../services/project/compose-project.ts'
 import type { LogCopier } from '../../logs/copy.ts'
 import type { ArchivedLine, SegmentLabel } from '../../logs/segment.ts'
 import { labelOfTask } from '../../logs/task-lines.ts'

@@ -2,9 +2,9 @@ import { make } from '../../../proto/codec.ts'
 import { type Task, type TaskSpec, TaskState, v1 } from '../../../proto/index.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, messageOf, toStatusError, failAs } from '../../../runtime/errors.ts'
-import { liveSignals } from '../../../services/model/live-files.ts'
-import { containerName, isJobTask, observedState } from '../../../services/model/task.ts'
-import { reportedHostname } from '../../../services/model/identity.ts'
+import { liveSignals } from '../../../services/project/live-files.ts'
+import { containerName, isJobTask, observedState } from '../../../services/task/task.ts'
+import { reportedHostname } from '../../../services/task/identity.ts'
 import { expandTask } from '../../../services/template/expand.ts'
 import { untilAccepted } from '../backlog.ts'
 import { acceptedIfIdle, hasRoutedRequest } from '../idle-sockets.ts'
@@ -17,7 +17,7 @@ import {
   type TaskObjects,
 } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
-import { withUnboundMounts } from '../../../services/model/bound-volume.ts'
+import { withUnboundMounts } from '../../../services/data/bound-volume.ts'
 import { observedVolumes } from './anonymous-volumes.ts'
 import { containerSpec, stopTimeoutSeconds } from './convert.ts'
 import {
@@ -43,6 +43,7 @@ import { markVolume } from '../../volumes/marks.ts'
 import { PortWatch } from '../port-watch.ts'
 import { SocketSurvey } from '../socket-survey.ts'
 import { StartupProbe } from './startup-probe.ts'
+import { NETWORKS_TIMEOUT_MS } from './task-networks.ts'
 import { ContainerPreparer } from './preparer.ts'
 import { VolumeWriteWatch } from './volume-writes.ts'
 import { KeptCopies, usesKeptCopies } from '../../bundles/kept-copies.ts'
@@ -261,6 +262,9 @@ export class DockerController implements Controller {
       this.#wasHealthy = false
       this.#probe = new StartupProbe(this.#deps)
       this.#lastLines = undefined
+      // The host may have rebooted since the task was prepared, and a network must be sealed first.
+      if (this.#task.networks.length > 0)
+        await networks.prepare(this.#task, NETWORKS_TIMEOUT_MS).catch(failAs('network'))
     } else if (!(await this.#isFresh())) return
     await this.#preparer.provideMounts().catch(failAs('mount'))
     await this.#copies?.link(await adapter.inspect(this.#name)).catch(failAs('mount'))

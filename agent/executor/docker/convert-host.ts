@@ -5,8 +5,8 @@ import {
   type ResourceRequirements,
   type Task,
 } from '../../../proto/index.ts'
-import { joinedService, serviceOfMode } from '../../../services/model/joined.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { joinedService, serviceOfMode } from '../../../services/service/joined.ts'
+import { containerName } from '../../../services/task/task.ts'
 import type { TaskNetworking } from '../../network/types.ts'
 import type { HostBody, MountBody } from './body.ts'
 import { deviceBody } from './devices.ts'

@@ -94,8 +94,7 @@ function genericResources(info: EngineInfo): { kind: string; count: number; name
     []) {
     const kind = counted?.Kind ?? named?.Kind
     if (kind === undefined) continue
-    const resource = byKind.get(kind) ?? { kind, count: 0, names: [] }
-    byKind.set(kind, resource)
+    const resource = byKind.getOrInsertComputed(kind, () => ({ kind, count: 0, names: [] }))
     if (counted) resource.count += counted.Value
     if (named) resource.names.push(named.Value)
   }

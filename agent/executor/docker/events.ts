@@ -4,6 +4,7 @@ import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import type { AgentMetrics } from '../../metrics.ts'
+import { DEFAULT_BRIDGE } from '../../network/containers/default-bridge.ts'
 import type { ExitWitness } from './exit-witness.ts'
 import { readJsonLines } from './json-lines.ts'
 import type { ChangeListener } from '../types.ts'
@@ -54,12 +55,14 @@ export interface EventListeners {
   readonly onOutOfMemory: (taskId: string) => void
   /** Called when a network was created, changed or removed. */
   readonly onNetwork: () => void
+  /** Called when a container joined or left the default bridge. Such an event has no task ID. */
+  readonly onDefaultBridge?: ((containerId: string) => void) | undefined
 }
 
 /** Follows the engine's events until `signal` aborts. Reopens the stream whenever it breaks. */
 export async function followEvents(
   deps: EventsDeps,
-  { onChange, onOutOfMemory, onNetwork }: EventListeners,
+  { onChange, onOutOfMemory, onNetwork, onDefaultBridge }: EventListeners,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, log, metrics, stamp, witness } = deps
@@ -82,7 +85,9 @@ export async function followEvents(
           stamp.networkChanged()
           onNetwork()
         }
-        const taskId = event.Actor?.Attributes?.[TASK_ID]
+        const { [TASK_ID]: taskId, name, container } = event.Actor?.Attributes ?? {}
+        if (event.Type === 'network' && name === DEFAULT_BRIDGE && container)
+          onDefaultBridge?.(container)
         if (!taskId) continue
         witness.observed(taskId, action)
         // The stream begins with earlier events, which may have been counted already.

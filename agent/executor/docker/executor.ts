@@ -16,19 +16,19 @@ import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import type { PrivateFiles } from '../../../runtime/private-files.ts'
-import type { BundleSource } from '../../../services/model/bundle.ts'
-import { isCommand } from '../../../services/model/commands.ts'
-import { containerName } from '../../../services/model/task.ts'
+import type { BundleSource } from '../../../services/project/bundle.ts'
+import { isCommand } from '../../../services/task/commands.ts'
+import { containerName } from '../../../services/task/task.ts'
 import { UnpackedBundles } from '../../bundles/unpacked.ts'
-import { runTool } from '../../volumes/workspace.ts'
-import { ContainerController } from '../../containers/controller.ts'
-import { setContainerAside } from '../../containers/set-aside.ts'
+import { ContainerController } from '../../standalone/controller.ts'
+import { setContainerAside } from '../../standalone/set-aside.ts'
 import type { ImageTracker } from '../../disk/tracker.ts'
 import type { LogArchive } from '../../logs/archive.ts'
 import { LogCopier } from '../../logs/copy.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 import type { NodeNetworks } from '../../network/types.ts'
 import type { RegistryRateLimits } from '../../../services/docker/images/rate-limits.ts'
+import { runTool } from '../../tools/run-tool.ts'
 import { findEmulators } from '../emulators.ts'
 import { findDevices } from '../devices.ts'
 import type { Commands } from '../../tools/commands.ts'
@@ -64,7 +64,7 @@ import { type ClaimImage, TaskImages } from './task-images.ts'
 import { mayHaveKeptVolumes } from './anonymous-volumes.ts'
 import { markDeps } from './task-mounts.ts'
 import { TASK_ID } from './labels.ts'
-import { keepDiskRecords, requireRecordedDisks } from '../../containers/disks.ts'
+import { keepDiskRecords, requireRecordedDisks } from '../../standalone/disks.ts'
 import { detach } from '../../../runtime/detach.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import { DefaultBridge } from '../../network/containers/default-bridge.ts'
@@ -262,7 +262,11 @@ export class DockerExecutor implements Executor {
     await setContainerAside(this.#adapter, inspect)
   }
 
-  watch(listener: ChangeListener, onNode?: () => void): () => void {
+  watch(
+    listener: ChangeListener,
+    onNode?: () => void,
+    onDefaultBridge?: (containerId: string) => void,
+  ): () => void {
     const abort = new AbortController()
     this.#listeners.add(listener)
     const open = (signal: AbortSignal) => this.#adapter.events(signal)
@@ -283,6 +287,7 @@ export class DockerExecutor implements Executor {
       },
       // Refresh the node's description, because it lists the engine's network configurations.
       onNetwork: () => onNode?.(),
+      onDefaultBridge,
     }
     const deps = { ...this.#deps, open, stamp: this.networkStamp, witness: this.#witness }
     followEvents(deps, listeners, abort.signal).catch((error: unknown) =>

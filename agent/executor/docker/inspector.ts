@@ -1,7 +1,7 @@
 // Inspects a task's container, allowing for an engine that reports exits and OOM kills late.
 import type { Task } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { containerName } from '../../../services/task/task.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import type { ControllerDeps } from './controller-deps.ts'
 import type { OomCause } from '../../memory/kill-log.ts'

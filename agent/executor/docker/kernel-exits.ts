@@ -1,4 +1,5 @@
 import type { ContainerStatus } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { KernelFiles } from '../../../runtime/kernel-files.ts'
 import type { Processes } from './processes.ts'
@@ -50,7 +51,7 @@ export class KernelExits {
 
   async #isRecorded(): Promise<boolean> {
     const recorded = await this.#deps.fs.read(this.#path)
-    return recorded !== undefined && new TextDecoder().decode(recorded) === this.#namespace()
+    return recorded !== undefined && decodeUtf8(recorded) === this.#namespace()
   }
 
   #namespace(): string | undefined {

@@ -1,6 +1,6 @@
 import type { Task } from '../../../proto/index.ts'
-import { recordedOwner } from '../../../services/model/compose-project.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { recordedOwner } from '../../../services/project/compose-project.ts'
+import { taskName } from '../../../services/task/task.ts'
 
 /**
  * Labels that identify a task's container. They correspond to the labels that Docker Swarm sets.

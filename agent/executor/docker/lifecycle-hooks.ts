@@ -3,7 +3,7 @@ import type { Task } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { containerName } from '../../../services/task/task.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { containerSpec } from './convert.ts'
 

@@ -5,7 +5,7 @@ import { StatusError, hasCode, toStatusError } from '../../../runtime/errors.ts'
 import { localNetworkName } from '../../../services/net/local.ts'
 import type { EngineAttachment } from '../../network/types.ts'
 import { type Engine, del, get, post } from './engine.ts'
-import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../../services/net/label.ts'
 
 /** The fields of the GET /networks response that Skein uses. */
 interface NetworkListEntry {

@@ -2,7 +2,7 @@ import { type Mount, MountType, type Task, type VolumeSpec } from '../../../prot
 import { StatusError } from '../../../runtime/errors.ts'
 import type { MountBody, VolumeBody } from './body.ts'
 import { withTag } from '../../../services/spec/image.ts'
-import { isTimeZoneMount } from '../../../services/model/time-zone.ts'
+import { isTimeZoneMount } from '../../../services/data/time-zone.ts'
 
 /**
  * Converts a mount to the engine's format.

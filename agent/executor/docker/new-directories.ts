@@ -2,14 +2,15 @@
 // them as root, and a deploy gives them the client's owner, so the container could not write there.
 import { posix } from 'node:path'
 import { type Mount, MountType, type Task } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import type { Log } from '../../../runtime/log.ts'
 import type { FileFacts, PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
-import { isSystemPath, isVolatile, normalPath } from '../../../services/model/host-path.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { pathKey } from '../../../services/model/seed.ts'
+import { isSystemPath, isVolatile, normalPath } from '../../../services/data/host-path.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { pathKey } from '../../../services/project/seed.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import { markPath } from '../../volumes/marks.ts'
 import { VolumeTree } from '../../volumes/volume-tree.ts'
@@ -78,12 +79,8 @@ export class NewDirectories {
     const isNew = this.#created.includes(path) || (newPaths.includes(path) && !isVolatile(path))
     if ((!isNew && mount.bindVolume === '') || isSystemPath(path)) return
     if ((await hostPaths.kind(path)) !== 'directory') return
-    const directory = await pinDirectory(await hostPaths.locate(path))
-    try {
-      if (isAsCreated(directory.facts, recipient)) await this.#give(directory, recipient)
-    } finally {
-      await directory.close()
-    }
+    await using directory = await pinDirectory(await hostPaths.locate(path))
+    if (isAsCreated(directory.facts, recipient)) await this.#give(directory, recipient)
   }
 
   async #grantVolume(mount: Mount, recipient: Recipient): Promise<void> {
@@ -93,21 +90,17 @@ export class NewDirectories {
     if (!(isOfProject || mount.volumeCreateSubpath) || driver !== 'local' || 'device' in options)
       return
     const key = pathKey(Buffer.from(normalPath(mount.volumeSubpath).slice(1)))
-    const tree = new VolumeTree(await pinDirectory(path))
-    try {
-      const [clientUid, ...given] = isOfProject ? await this.#owners(path, tree.root.facts) : []
-      const grant = async (directory: PinnedFile): Promise<void> => {
-        const isOfClient = String(directory.facts.uid) === clientUid && !given.includes(key)
-        if (!isOfClient && !isAsCreated(directory.facts, recipient)) return
-        if ((await this.#give(directory, recipient)) && isOfClient)
-          await fs.write(ownersPath(path), [clientUid, ...given, key].join('\0'))
-      }
-      if (key === '') return await grant(tree.root)
-      const parent = await tree.parentOf(key)
-      if (parent.kind === 'found') await parent.directory.withChild(parent.name, grant)
-    } finally {
-      await tree.close()
+    await using tree = new VolumeTree(await pinDirectory(path))
+    const [clientUid, ...given] = isOfProject ? await this.#owners(path, tree.root.facts) : []
+    const grant = async (directory: PinnedFile): Promise<void> => {
+      const isOfClient = String(directory.facts.uid) === clientUid && !given.includes(key)
+      if (!isOfClient && !isAsCreated(directory.facts, recipient)) return
+      if ((await this.#give(directory, recipient)) && isOfClient)
+        await fs.write(ownersPath(path), [clientUid, ...given, key].join('\0'))
     }
+    if (key === '') return await grant(tree.root)
+    const parent = await tree.parentOf(key)
+    if (parent.kind === 'found') await parent.directory.withChild(parent.name, grant)
   }
 
   /**
@@ -117,7 +110,7 @@ export class NewDirectories {
   async #owners(path: string, { uid }: FileFacts): Promise<readonly string[]> {
     const { fs } = this.#deps
     const stored = await fs.read(ownersPath(path))
-    if (stored) return new TextDecoder().decode(stored).split('\0')
+    if (stored) return decodeUtf8(stored).split('\0')
     if (await fs.read(markPath(path))) return []
     await fs.write(ownersPath(path), String(uid))
     return [String(uid)]

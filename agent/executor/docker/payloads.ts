@@ -1,4 +1,5 @@
 import type { Config, Secret, Task } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { QuotingOptions } from '../../../services/format/parse-error.ts'
 import { type PayloadSources, expandPayload } from '../../../services/template/expand.ts'
 import { plainFile, referencedFile } from '../files.ts'
@@ -83,5 +84,5 @@ function isTemplate(object: Secret | Config): boolean {
 }
 
 function text(data: Uint8Array | undefined): string | undefined {
-  return data && new TextDecoder().decode(data)
+  return data && decodeUtf8(data)
 }

@@ -1,11 +1,9 @@
 import { type Port, PublishMode, type Task } from '../../../proto/index.ts'
 import { protocolName } from '../../../services/format/ports.ts'
+import { isSandbox } from '../../../services/task/listening.ts'
 import type { PortBody } from './body.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import type { Processes } from './processes.ts'
-
-/** These runtimes have their own network stack. */
-const SANDBOXES = /runsc|gvisor|kata|krun|firecracker/
 
 /** Returns all ports that the task publishes, with their allocated port numbers. */
 export function publishedPorts(task: Task): readonly Port[] {
@@ -73,7 +71,7 @@ export function hasVisibleSockets(
   { Id, State, HostConfig }: ContainerInspectData,
   processes: Pick<Processes, 'isRunning'>,
 ): boolean {
-  if (HostConfig.NetworkMode === 'host' || SANDBOXES.test(HostConfig.Runtime ?? '')) return false
+  if (HostConfig.NetworkMode === 'host' || isSandbox(HostConfig.Runtime ?? '')) return false
   return State.Running && processes.isRunning(State.Pid, Id)
 }
 

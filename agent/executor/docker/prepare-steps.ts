@@ -11,7 +11,7 @@ import {
   nodePlatform,
   platformText,
   runsNatively,
-} from '../../../services/model/platform.ts'
+} from '../../../services/image/platform.ts'
 import { mountedImageSpec } from '../../../services/docker/images/version.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { connectBodies, type NetworkContext } from './convert.ts'

@@ -4,7 +4,7 @@
 import pLimit from 'p-limit'
 import { type Mount, MountType, type Task } from '../../../proto/index.ts'
 import { hasCode, ignoreCodes, StatusError } from '../../../runtime/errors.ts'
-import { isReplaceable, settingsOf } from '../../../services/model/volume-driver.ts'
+import { isReplaceable, settingsOf } from '../../../services/data/volume-driver.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { SERVICE_ID } from './labels.ts'
 import { volumeBodies } from './mounts.ts'

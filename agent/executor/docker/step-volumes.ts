@@ -5,9 +5,9 @@
 import { make } from '../../../proto/codec.ts'
 import { type Mount, MountType, type Task, v1 } from '../../../proto/index.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
-import { isScratchTarget } from '../../../services/model/kept-volumes.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { normalPath } from '../../../services/data/host-path.ts'
+import { isScratchTarget } from '../../../services/data/kept-volumes.ts'
+import { containerName } from '../../../services/task/task.ts'
 import type { EngineAdapter } from './adapter.ts'
 import { mountBody } from './mounts.ts'
 

@@ -8,11 +8,11 @@ import type { Fs } from '../../../runtime/fs.ts'
 import type { PinDirectory, PinnedFile } from '../../../runtime/pinned-file.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
 import { atLeast } from '../../../services/docker/api-compat.ts'
-import { isSeedPath, pathKey } from '../../../services/model/seed.ts'
+import { isSeedPath, pathKey } from '../../../services/project/seed.ts'
 import type { Commands } from '../../tools/commands.ts'
+import { runTool } from '../../tools/run-tool.ts'
 import type { LocalEngineVolume } from '../../volumes/engine-volumes.ts'
 import { VolumeTree, openChild } from '../../volumes/volume-tree.ts'
-import { runTool } from '../../volumes/workspace.ts'
 import type { CreateBody } from './body.ts'
 import { SUBPATH_API, withBoundSubpaths } from './subpath-body.ts'
 
@@ -88,13 +88,8 @@ export class Subpaths {
       if (isMountedOnDemand && isNative) continue
       if (isMountedOnDemand)
         throw invalid(mount, 'requires Docker Engine 26 or later for this kind of volume')
-      const file = await openSubpath(() => this.#deps.pinDirectory(path), mount)
-      try {
-        if (!isNative)
-          await this.#run(...shellCommand(MOUNT, file.path, this.#point(taskId, index)))
-      } finally {
-        await file.close()
-      }
+      await using file = await openSubpath(() => this.#deps.pinDirectory(path), mount)
+      if (!isNative) await this.#run(...shellCommand(MOUNT, file.path, this.#point(taskId, index)))
     }
   }
 
@@ -148,31 +143,27 @@ export async function openSubpath(
   mount: Mount,
 ): Promise<PinnedFile> {
   const create = mount.volumeCreateSubpath ? NEW_DIRECTORY : undefined
-  const tree = new VolumeTree(await pinRoot())
-  try {
-    let path = pathKey(Buffer.from(mount.volumeSubpath))
-    for (let links = 0; links <= LINKS_MAX; links++) {
-      const key = posix.normalize(path).replace(/(?<=.)\/$/, '')
-      if (key === '.') return await pinRoot()
-      if (!isSeedPath(key)) throw invalid(mount, 'points outside the volume')
-      const parent = await tree.parentOf(key, create && (() => create))
-      if (parent.kind === 'missing') throw invalid(mount, 'does not exist')
-      if (parent.kind === 'found') {
-        const file = await openChild(parent.directory, parent.name, create)
-        if (!file) throw invalid(mount, 'does not exist')
-        if (file.facts.kind !== 'symlink') return file
-        await file.close()
-      }
-      const link = parent.kind === 'blocked' ? parent.key : key
-      const target = await targetOf(tree, link)
-      if (target === undefined) throw invalid(mount, 'has a parent that is not a directory')
-      if (target.startsWith('/')) throw invalid(mount, 'points outside the volume')
-      path = posix.join(posix.dirname(link), target, `.${key.slice(link.length)}`)
+  await using tree = new VolumeTree(await pinRoot())
+  let path = pathKey(Buffer.from(mount.volumeSubpath))
+  for (let links = 0; links <= LINKS_MAX; links++) {
+    const key = posix.normalize(path).replace(/(?<=.)\/$/, '')
+    if (key === '.') return await pinRoot()
+    if (!isSeedPath(key)) throw invalid(mount, 'points outside the volume')
+    const parent = await tree.parentOf(key, create && (() => create))
+    if (parent.kind === 'missing') throw invalid(mount, 'does not exist')
+    if (parent.kind === 'found') {
+      const file = await openChild(parent.directory, parent.name, create)
+      if (!file) throw invalid(mount, 'does not exist')
+      if (file.facts.kind !== 'symlink') return file
+      await file.close()
     }
-    throw invalid(mount, 'has too many symbolic links')
-  } finally {
-    await tree.close()
+    const link = parent.kind === 'blocked' ? parent.key : key
+    const target = await targetOf(tree, link)
+    if (target === undefined) throw invalid(mount, 'has a parent that is not a directory')
+    if (target.startsWith('/')) throw invalid(mount, 'points outside the volume')
+    path = posix.join(posix.dirname(link), target, `.${key.slice(link.length)}`)
   }
+  throw invalid(mount, 'has too many symbolic links')
 }
 
 async function targetOf(tree: VolumeTree, key: string): Promise<string | undefined> {

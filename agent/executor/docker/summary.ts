@@ -1,5 +1,5 @@
 // Parses the entries of the engine's container list.
-import { setAsideSuffix } from '../../../services/model/set-aside.ts'
+import { setAsideSuffix } from '../../../services/data/set-aside.ts'
 import type { ContainerSummary } from '../types.ts'
 import { phaseOf } from './failure.ts'
 import { NODE_ID, SERVICE_ID, TASK_ID } from './labels.ts'

@@ -13,15 +13,12 @@ import {
   versionOf,
 } from '../../../services/docker/images/version.ts'
 import { inspectedPlatform, isLooseMatch } from '../../../services/docker/images/content.ts'
-import type { ImagePlatform } from '../../../services/model/platform.ts'
+import type { ImagePlatform } from '../../../services/image/platform.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import type { AgentMetrics } from '../../metrics.ts'
 import { type Puller, taskCancelledError } from './pull.ts'
 
-/**
- * Queries the leader for a task's image version, or proposes a version.
- * @throws StatusError Unimplemented if the leader does not record image versions
- */
+/** Queries the leader for a task's image version, or proposes a version. */
 export type ClaimImage = (claim: ImageClaim) => Promise<ImageVersion>
 
 export interface TaskImagesDeps {
@@ -155,10 +152,13 @@ export class TaskImages {
     }
     const { code = 'NotFound' } =
       errors.find(error => hasCode(error, 'Unavailable')) ?? errors[0] ?? {}
-    const reasons = errors.map(({ message }) => message).join('; ')
-    const short = (version.digest || version.id).slice(0, 'sha256:'.length + 12)
-    const message = `${reasons} (this revision requires version ${short})`
     const limited = errors.find(({ reason }) => reason === 'rate-limited')
+    // A registry that has never had the build would ask the user to log in.
+    const isLost = version.digest === '' && errors[0]?.code === 'NotFound' && !limited
+    const reasons = (isLost ? errors.slice(0, 1) : errors).map(({ message }) => message).join('; ')
+    const short = (version.digest || version.id).slice(0, 'sha256:'.length + 12)
+    const advice = isLost ? '; restore a node that has it, or deploy to build it again' : ''
+    const message = `${reasons} (this revision requires version ${short})${advice}`
     throw limited ? limited.withMessage(message) : new StatusError(code, message)
   }
 
@@ -237,18 +237,13 @@ export class TaskImages {
     { taskId, spec, isMounted }: ImageRequest,
     more: Partial<ImageClaim> = {},
   ): Promise<ImageVersion | undefined> {
-    try {
-      const version = await this.#deps.claimImage?.({
-        taskId,
-        proposed: null,
-        search: false,
-        mountedImage: isMounted ? spec.image : '',
-        ...more,
-      })
-      return version && isKnownVersion(version) ? version : undefined
-    } catch (error) {
-      if (hasCode(error, 'Unimplemented')) return undefined
-      throw error
-    }
+    const version = await this.#deps.claimImage?.({
+      taskId,
+      proposed: null,
+      search: false,
+      mountedImage: isMounted ? spec.image : '',
+      ...more,
+    })
+    return version && isKnownVersion(version) ? version : undefined
   }
 }

@@ -3,7 +3,7 @@
 import type { HostPaths } from '../../../runtime/host-paths.ts'
 import { asObject, type JsonObject } from '../../../runtime/json.ts'
 import type { Log } from '../../../runtime/log.ts'
-import { timeZoneFileOf } from '../../../services/model/time-zone.ts'
+import { timeZoneFileOf } from '../../../services/data/time-zone.ts'
 
 export interface TimeZoneDeps {
   readonly hostPaths: Pick<HostPaths, 'kind'>

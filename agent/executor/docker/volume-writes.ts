@@ -3,10 +3,10 @@
 // @see docs/design/volumes.md#anonymous-volumes
 import type { Task } from '../../../proto/index.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
-import { runsDatabase } from '../../../services/model/databases.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
-import { isPreferredTarget } from '../../../services/model/kept-volumes.ts'
-import { isJobTask, isStandalone, isTerminal, observedState } from '../../../services/model/task.ts'
+import { runsDatabase } from '../../../services/data/databases.ts'
+import { normalPath } from '../../../services/data/host-path.ts'
+import { isPreferredTarget } from '../../../services/data/kept-volumes.ts'
+import { isJobTask, isStandalone, isTerminal, observedState } from '../../../services/task/task.ts'
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
 import type { TaskDeps } from './controller-deps.ts'
@@ -134,12 +134,8 @@ export class VolumeWriteWatch {
       if (this.#isKept && isPreferredTarget(this.#spec, target)) continue
       const source = sources.get(target)
       if (!source) return true
-      const root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
-      try {
-        if (await isWritten(root, target)) return true
-      } finally {
-        await root.close()
-      }
+      await using root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
+      if (await isWritten(root, target)) return true
     }
     return false
   }

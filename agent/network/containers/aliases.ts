@@ -33,8 +33,7 @@ export function planAliases(
 ): ReadonlyMap<string, Aliases> {
   const planned = new Map<string, Map<string, string>>()
   const offer = (client: string, aliases: readonly Alias[]): void => {
-    const own = planned.get(client) ?? new Map<string, string>()
-    planned.set(client, own)
+    const own = planned.getOrInsertComputed(client, () => new Map())
     for (const { taskId, ingress, address } of aliases)
       if (taskId !== client && !own.has(ingress)) own.set(ingress, address)
   }

@@ -1,6 +1,6 @@
 import { type EndpointEntry, EndpointState } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { DRAIN_WAIT_MS } from '../../../services/model/task-shutdown.ts'
+import { DRAIN_WAIT_MS } from '../../../services/task/shutdown.ts'
 import { rowChanges } from '../../tables/changes.ts'
 import type { NetworkState } from '../types.ts'
 import { TTL_S } from './message.ts'

@@ -1,6 +1,7 @@
 import type { Registry } from 'prom-client'
 import { BoundedMap } from '../../../runtime/collections.ts'
 import type { Clock } from '../../../runtime/clock.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Random } from '../../../runtime/random.ts'
 import { ResourcePool } from '../../../runtime/resources.ts'
@@ -107,7 +108,7 @@ export class Forwarder {
 
   async #read(before: Promise<ResolvConf>): Promise<ResolvConf> {
     try {
-      return parseResolvConf(new TextDecoder().decode(await this.#deps.fs.read(RESOLV_CONF)))
+      return parseResolvConf(decodeUtf8(await this.#deps.fs.read(RESOLV_CONF)))
     } catch {
       // The file may be unreadable, for example while it is being replaced. Keep using the previous
       // contents.

@@ -73,6 +73,10 @@ export class NetworkNames {
     if (before) this.#recordLosses(before, table)
   }
 
+  get isSealed(): boolean {
+    return this.#table.sealed === true
+  }
+
   /** Whether the network's subnets contain an address, in any IPv4 or IPv6 notation. */
   covers(address: string): boolean {
     const familyOf = (ip: string): 'ipv4' | 'ipv6' => (isIPv6(ip) ? 'ipv6' : 'ipv4')

@@ -166,13 +166,8 @@ export class DnsServer {
     if (!shouldForward(found, question)) return undefined
     const { clock, forwarder } = this.#deps
     const { message, source, transport } = request
-    const { taskId = '', nameservers = [] } = clientEndpoint(source, this.#tables) ?? {}
-    const configured = configuredServers(nameservers, source)
-    // The host reaches all of its networks, but must not do so on behalf of another network's task.
-    const given = configured.filter(server =>
-      this.#tables.networks.every(network => network.hasTask(taskId) || !network.covers(server)),
-    )
-    if (given.length === 0 && configured.length > 0) return undefined
+    const given = upstreamsOf(source, this.#tables)
+    if (given === undefined) return undefined
     const reply = forwarder.forward(message, transport, given)
     if (found.kind === 'forward') return reply
     const known = await withTimeout(clock, PLAIN_NAME_MS, 'resolvers', reply).catch(() => undefined)
@@ -214,6 +209,25 @@ export class DnsServer {
       return undefined
     }
   }
+}
+
+/**
+ * Returns the servers that resolve a client's names outside the cluster: an empty list for the
+ * host's servers, or undefined if the client may use none.
+ */
+function upstreamsOf(source: string, tables: NameTables): readonly string[] | undefined {
+  const { networks } = tables
+  // The address decides, because a container may send queries before its endpoint is listed.
+  if (networks.some(network => network.isSealed && network.covers(source))) return undefined
+  const { taskId = '', nameservers = [], internal } = clientEndpoint(source, tables) ?? {}
+  const configured = configuredServers(nameservers, source)
+  if (!internal && configured.length === 0) return []
+  // The host must not reach a server on behalf of a task that could not reach it.
+  const reachable = configured.filter(server => {
+    const network = networks.find(each => each.covers(server))
+    return network ? network.hasTask(taskId) : !internal
+  })
+  return reachable.length > 0 ? reachable : undefined
 }
 
 /**

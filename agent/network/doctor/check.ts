@@ -2,13 +2,13 @@ import pLimit from 'p-limit'
 import { addTo } from '../../../runtime/collections.ts'
 import { make } from '../../../proto/codec.ts'
 import {
-  v1,
   type LinkProbe,
   type NetworkCheck,
   type NetworkCondition,
   type NetworkReport,
   type NetworkTable,
   type NodeGateway,
+  v1,
 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
@@ -17,13 +17,14 @@ import { requiredLinkMtu } from '../../../services/net/mtu.ts'
 import { readDevices, readKernel } from '../kernel/apply.ts'
 import { diffKernel, driftOf } from '../kernel/diff.ts'
 import { underlayMtu } from '../kernel/host.ts'
-import { planNetworks, type NetworkPlan, type DataPlanePlan } from '../plan/plan.ts'
+import { type DataPlanePlan, type NetworkPlan, planNetworks } from '../plan/plan.ts'
 import { occupiedSubnets } from '../plan/subnets.ts'
 import { firewallProblems } from './firewall.ts'
-import { probeMtu, ping } from './ping.ts'
-import { nameProblem } from './probe-names.ts'
+import { ping, probeMtu } from './ping.ts'
 import type { DoctorDeps, NetworkView } from './types.ts'
 import { describeLeak, WireWatch } from './wire.ts'
+import { equal } from '../../../runtime/equal.ts'
+import type { DnsAnswer, DnsQuestion } from '../dns/answer.ts'
 
 // The per-node part of `skein net doctor`. Compares the kernel state with the plan, and sends probe
 // packets to every other node.
@@ -33,6 +34,10 @@ const SETTLE_MS = 300
 const MAX_DIFFERENCES = 5
 /** Maximum number of concurrent probes. Each probe spawns a process. */
 const CONCURRENCY = 16
+
+const TIMEOUT_MS = 1_000
+/** Try twice, because one of the two nodes may not have received the latest table update yet. */
+const TRIES = 2
 
 /**
  * Tests the networks by sending probe packets, without changing their configuration.
@@ -201,19 +206,19 @@ async function probeAll(
   view: NetworkView,
   targets: readonly Target[],
 ): Promise<readonly LinkProbe[]> {
-  const sealed = targets.filter(({ plan }) => plan?.encrypted === true)
-  const ways = sealed.flatMap(({ plan }) => plan ?? [])
+  const tunnelled = targets.filter(({ plan }) => plan?.encrypted === true)
+  const ways = tunnelled.flatMap(({ plan }) => plan ?? [])
   const watch =
     ways.length === 0 ? undefined : await WireWatch.open(deps.commands, deps.random, ways)
   try {
     const probes = await pLimit(CONCURRENCY).map(targets, target => {
-      const at = sealed.indexOf(target)
+      const at = tunnelled.indexOf(target)
       return probe(deps, view, target, at < 0 ? undefined : watch?.marker(at))
     })
     const seen = (await watch?.seen()) ?? []
     return probes.map((made, at) => {
       const target = targets[at]
-      const counted = target && seen[sealed.indexOf(target)]
+      const counted = target && seen[tunnelled.indexOf(target)]
       if (counted === undefined) return made
       const leak = describeLeak(counted)
       return { ...made, encryption: leak || 'wireguard', isEncrypted: leak === '' }
@@ -244,4 +249,38 @@ async function probe(
     encryption: 'none',
     names,
   })
+}
+
+/**
+ * Queries another node's DNS server over the overlay and compares the response with this node's.
+ * @returns a description of the difference, or an empty string if they match
+ * @throws StatusError if the server does not respond
+ */
+async function nameProblem(
+  { dns }: DoctorDeps,
+  { state }: NetworkView,
+  plan: NetworkPlan,
+  server: string,
+): Promise<string> {
+  const table = state.networks.get(plan.id)
+  const service = table?.services.find(({ name }) => name !== '')
+  // If the network has no services, there is no DNS answer to compare, but the query still shows
+  // whether the server responds.
+  const question: DnsQuestion = {
+    name: `${service?.name ?? 'nobody'}.${plan.name}`,
+    type: 'A',
+  }
+  for (let attempt = 1; ; attempt++) {
+    const reply = await dns.ask(server, question, TIMEOUT_MS)
+    if (service === undefined) return ''
+    const own = addressesOf(dns.answerFor(question, plan.gateway))
+    if (reply.status === 'NOERROR' && equal(reply.addresses, own)) return ''
+    if (attempt < TRIES) continue
+    const remote = reply.addresses.join(', ') || reply.status
+    return `${question.name} resolves to ${remote} on the peer but to ${own.join(', ') || 'no address'} on this node`
+  }
+}
+
+function addressesOf(answer: DnsAnswer): readonly string[] {
+  return answer.kind === 'addresses' ? answer.addresses.toSorted() : []
 }

@@ -1,18 +1,19 @@
 import { make } from '../../../proto/codec.ts'
-import { v1, type PathAnswer, type PathHop, type PathQuestion } from '../../../proto/index.ts'
+import { type PathAnswer, type PathHop, type PathQuestion, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { readDevices, readKernel } from '../kernel/apply.ts'
 import { remoteOf } from '../kernel/diff.ts'
 import { underlayMtu } from '../kernel/host.ts'
 import { planNetworks, type RemoteEndpoint } from '../plan/plan.ts'
 import { occupiedSubnets } from '../plan/subnets.ts'
-import { portOf } from './container-port.ts'
 import { hop, type PathContext } from './hop.ts'
-import { PING_BYTES, ping } from './ping.ts'
+import { ping, PING_BYTES } from './ping.ts'
 import { WIREGUARD_DEVICE } from '../wireguard/config.ts'
 import { tunnelHops } from './tunnel-hops.ts'
 import type { DoctorDeps, NetworkView } from './types.ts'
 import { virtualHop } from './virtual-hop.ts'
+import { parseLearned } from '../kernel/kernel.ts'
+import { show } from '../kernel/show.ts'
 
 // Traces the part of a packet's path that is on this node. Each hop is read from the kernel and
 // compared with the plan.
@@ -233,4 +234,22 @@ async function packetHop({ deps, entry }: PathContext, address: string): Promise
   return received > 0
     ? hop('packet', `${text}: ${received} of ${sent} replies received, ${latencyUs} µs`)
     : hop('packet', text, problem || `0 of ${sent} replies received`)
+}
+
+/**
+ * Returns the bridge port of the task's container, found by its MAC address in the forwarding
+ * database, or undefined if there is none. Entries of idle containers expire, so the container is
+ * pinged if necessary.
+ */
+async function portOf(context: PathContext): Promise<string | undefined> {
+  const { deps, plan, entry, kernel } = context
+  const look = async (): Promise<string | undefined> => {
+    const [entries = ''] = await show(deps.commands, 'bridge', ['fdb show'])
+    const port = parseLearned(entries, plan.bridge).get(entry.mac.toLowerCase())
+    return port !== undefined && kernel.links.has(port) && port !== plan.vxlan ? port : undefined
+  }
+  const known = await look()
+  if (known !== undefined) return known
+  await ping(deps.commands, { source: plan.gateway, target: entry.address, bytes: PING_BYTES }, 1)
+  return look()
 }

@@ -26,7 +26,7 @@ const VXLAN_HEADERS = 8 + 8 + 14 + 20
  * How many of a probe's packets were sent through the tunnel, and how many through other devices.
  */
 export interface ProbePacketCounts {
-  readonly sealed: number
+  readonly tunnelled: number
   readonly plain: number
 }
 
@@ -77,7 +77,7 @@ export class WireWatch {
     const stdout = await runOrThrow(this.#commands, ['nft', 'list', 'table', 'ip', TABLE])
     const counts = [...stdout.matchAll(/counter packets (\d+)/g)].map(([, count]) => Number(count))
     return this.#markers.map((_, at) => ({
-      sealed: counts[2 * at] ?? 0,
+      tunnelled: counts[2 * at] ?? 0,
       plain: counts[2 * at + 1] ?? 0,
     }))
   }
@@ -91,7 +91,7 @@ export class WireWatch {
  * Returns an error message if the packet counts show a problem, or an empty string if all packets
  * went through the tunnel.
  */
-export function describeLeak({ sealed, plain }: ProbePacketCounts): string {
+export function describeLeak({ tunnelled, plain }: ProbePacketCounts): string {
   if (plain > 0) return `${plain} packets left this node unencrypted`
-  return sealed > 0 ? '' : 'no packets were seen entering the tunnel'
+  return tunnelled > 0 ? '' : 'no packets were seen entering the tunnel'
 }

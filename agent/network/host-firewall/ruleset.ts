@@ -4,6 +4,7 @@ import { hasCode } from '../../../runtime/errors.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { runOrThrow, TIMEOUT_MS } from '../nft/own-table.ts'
 import { TABLE } from '../nft/tables.ts'
+import { SEALED_TABLE } from '../sealed/rules.ts'
 
 export type FilterHook = 'input' | 'forward' | 'output'
 
@@ -65,7 +66,7 @@ export async function readRuleset(commands: Commands, withIpv6: boolean): Promis
   let hasEngineTable = false
   for (const [, name = '', shortName = '', body = ''] of outline.matchAll(NFT_TABLE)) {
     hasEngineTable ||= shortName === ENGINE_TABLE
-    if ([TABLE, ENGINE_TABLE, FIREWALLD_BLOCK_TABLE].includes(shortName)) continue
+    if ([TABLE, SEALED_TABLE, ENGINE_TABLE, FIREWALLD_BLOCK_TABLE].includes(shortName)) continue
     if (body.includes('type nat hook postrouting') && !name.startsWith('ip6 ')) natTables.push(name)
     const canDrop = (chain: FilterChain): boolean =>
       chain.hook !== undefined && isNative(name, chain)

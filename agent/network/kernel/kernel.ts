@@ -248,8 +248,7 @@ export function parseNeighbours(
     const device = asString(row['dev'])
     const address = asString(row['dst'])
     if (!asList(row['state']).includes('PERMANENT')) continue
-    const entries = neighbours.get(device) ?? new Map<string, string>()
-    neighbours.set(device, entries.set(address, asString(row['lladdr'])))
+    neighbours.getOrInsertComputed(device, () => new Map()).set(address, asString(row['lladdr']))
   }
   return neighbours
 }

@@ -14,7 +14,7 @@ import { INGRESS_CHAIN } from './ingress-filter.ts'
 import type { PortReuseTable } from './port-reuse.ts'
 import type { NftTable } from './text.ts'
 import { TABLE, type NftTables } from './tables.ts'
-import { SEALED_SET } from '../wireguard/rules.ts'
+import { ROUTED_SET } from '../wireguard/rules.ts'
 
 /**
  * Maximum number of addresses queued for conntrack cleanup. If the queue is full, the conntrack
@@ -147,6 +147,6 @@ export class Firewall {
 
 function blocksFor(ip: NftTable | undefined): readonly AcceptBlock[] {
   if (ip === undefined) return []
-  const isTunnelled = ip.parts.some(({ name }) => name === SEALED_SET)
+  const isTunnelled = ip.parts.some(({ name }) => name === ROUTED_SET)
   return [FROM_OUTSIDE, WITHIN_CLUSTER, ...(isTunnelled ? [OUT_OF_TUNNEL] : [])]
 }

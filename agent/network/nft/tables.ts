@@ -74,10 +74,10 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
   const subnets = networks.flatMap(subnetsOn)
   const balance = balanceRules(networks)
   const added = addedRules(networks)
-  const sealed = encryptionRules(networks)
+  const encryption = encryptionRules(networks)
   const filter = ingressFilter(networks)
   const output = [...balance.dnatLocal, ...filter.output]
-  const pass = [...added.pass, ...sealed.pass]
+  const pass = [...added.pass, ...encryption.pass]
   const parts: NftObject[] = [
     set('peers', 'ipv4_addr', peers),
     set('overlays', 'ipv4_addr', subnets, 'interval'),
@@ -85,7 +85,7 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
     ...internalParts(networks),
     ...balance.parts,
     ...added.parts,
-    ...sealed.parts,
+    ...encryption.parts,
     ...filter.parts,
     ...chainIfNeeded('pass', 'filter hook forward priority mangle', pass, BEGINNING),
     chain('guard', 'type filter hook prerouting priority raw; policy accept;', [
@@ -95,15 +95,15 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
       // A container can forge a node's source address.
       ...['ovb*', 'docker0'].map(name => `udp dport ${VXLAN_PORT} iifname "${name}" drop`),
       `udp dport ${VXLAN_PORT} notrack accept comment "outer packets need no connection tracking"`,
-      ...sealed.guardIn,
+      ...encryption.guardIn,
     ]),
     chain('rawout', 'type filter hook output priority raw; policy accept;', [
       `udp dport ${VXLAN_PORT} notrack accept`,
-      ...sealed.guardOut,
+      ...encryption.guardOut,
     ]),
     chain('forward', 'type filter hook forward priority filter; policy accept;', [
       BEGINNING,
-      ...sealed.forward,
+      ...encryption.forward,
       // With gateway mode `nat-unprotected`, newer engines expose containers to any host that has a
       // route to them.
       'ct status and dnat == 0 iifname != "ovb*" oifname "ovb*" drop comment "overlay ingress only through published ports"',
@@ -114,7 +114,7 @@ function ipTable({ networks, peers }: DataPlanePlan): NftTable {
       ...balance.snat,
       ...filter.snat,
       ...added.hide,
-      ...sealed.keep,
+      ...encryption.keep,
       // Apply this SNAT rule even if the source address is already correct, so that the connection
       // counts as translated and bypasses the engine's masquerading.
       `fib saddr type local jump ${TO_GATEWAY} comment "host to overlay: SNAT so that replies are routed back"`,

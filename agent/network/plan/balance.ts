@@ -13,7 +13,7 @@ import {
   bindsSubnet,
   hostAddressesOverlap,
   isPort,
-} from '../../../services/model/port.ts'
+} from '../../../services/net/port.ts'
 import { ipToNumber, tryIpToNumber, canonicalIp } from '../../../services/net/ip.ts'
 import { PROTOCOLS } from '../../../services/format/ports.ts'
 import type { MeshMembers } from '../../../services/net/ingress.ts'

@@ -1,5 +1,5 @@
 import { type EndpointEntry, EndpointState, type NetworkTable } from '../../../proto/index.ts'
-import { isPort } from '../../../services/model/port.ts'
+import { isPort } from '../../../services/net/port.ts'
 import { canonicalIp, ipToNumber, numberToIp } from '../../../services/net/ip.ts'
 import type { NetworkState } from '../types.ts'
 import { isRelayed, meshPorts, type MeshPort } from './balance.ts'

@@ -103,9 +103,11 @@ export interface NetworkPlan extends SubnetPlans {
    */
   readonly receiver?: VxlanPlan
   readonly internal: boolean
+  /** Set if its containers reach only each other. Lists the gateways of all nodes. */
+  readonly sealed?: { readonly gateways: readonly string[] }
   /**
-   * Whether the network has load-balanced services. Bridge filtering and hairpin mode are only
-   * enabled in that case, because both cost CPU time.
+   * Whether the network has load-balanced services, or is sealed. Bridge filtering and hairpin mode
+   * are only enabled in these cases, because both cost CPU time.
    */
   readonly balanced: boolean
   /** Virtual IPs of the network's services, sorted by address. */
@@ -291,7 +293,10 @@ function planNetwork(
     mtu: table.mtu > 0 ? table.mtu : containerMtu(underlayMtu, table),
     routed: table.routed,
     internal: table.internal,
-    balanced: table.ingress || virtual.length > 0,
+    ...(table.sealed && {
+      sealed: { gateways: table.gateways.map(({ address }) => canonicalIp(address)) },
+    }),
+    balanced: table.ingress || table.sealed === true || virtual.length > 0,
     virtual,
     own: table.endpoints
       .filter(entry => entry.nodeId === state.nodeId)
@@ -318,7 +323,7 @@ function planVxlans(
     encrypted: false,
     bound: false,
   }
-  const sealed = {
+  const tunnelled = {
     // The two devices exist together for a while, and older kernels cannot rename one that is up.
     vxlan: step ? `${name}_0` : name,
     // A NAT cannot translate packets inside the tunnel, so they carry the address that peers know.
@@ -327,9 +332,9 @@ function planVxlans(
     encrypted: true,
     bound: true,
   }
-  if (step === EncryptionStep.ENCRYPTION_RECEIVING) return { ...plain, receiver: sealed }
-  if (step === EncryptionStep.ENCRYPTION_SENDING) return { ...sealed, receiver: plain }
-  return encrypted ? sealed : plain
+  if (step === EncryptionStep.ENCRYPTION_RECEIVING) return { ...plain, receiver: tunnelled }
+  if (step === EncryptionStep.ENCRYPTION_SENDING) return { ...tunnelled, receiver: plain }
+  return encrypted ? tunnelled : plain
 }
 
 function ipv6Of({ ipv6Subnet, ipv6Gateway }: NetworkTable): Ipv6Plan | undefined {
@@ -379,8 +384,7 @@ function remoteEndpointsOf(
   // A node's bridge has a single MAC address, derived from its first address.
   const macs = new Map<string, string>()
   for (const { nodeId, address } of table.gateways) {
-    const mac = macs.get(nodeId) ?? macOf(address)
-    macs.set(nodeId, mac)
+    const mac = macs.getOrInsertComputed(nodeId, () => macOf(address))
     add(address, nodeId, mac)
   }
   // Use the MAC address derived from the IP address. The MAC address that the engine assigns

@@ -1,5 +1,5 @@
 import type { EndpointEntry, NetworkTable, ServiceEntry } from '../../../proto/index.ts'
-import { portKey } from '../../../services/model/port.ts'
+import { portKey } from '../../../services/net/port.ts'
 import { hasSameFrame, type EndpointTableDiff, tableChanges } from '../../tables/changes.ts'
 import type { NetworkState } from '../types.ts'
 import { ingressTables } from '../../../services/net/ingress.ts'

@@ -1,4 +1,4 @@
-import { hostAddressesOverlap, portKey } from '../../../services/model/port.ts'
+import { hostAddressesOverlap, portKey } from '../../../services/net/port.ts'
 import { isRelayed, portName, type MeshPort, type RelayedPort } from '../plan/balance.ts'
 import type { DataPlanePlan } from '../plan/plan.ts'
 import type { PortRelay } from './relay.ts'

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../runtime/clock.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { asObject, tryParseJson } from '../../../runtime/json.ts'
@@ -94,7 +95,7 @@ export class WireguardKeys {
 }
 
 function parseKeys(bytes: Uint8Array): StoredKeys | undefined {
-  const stored = asObject(tryParseJson(new TextDecoder().decode(bytes)))
+  const stored = asObject(tryParseJson(decodeUtf8(bytes)))
   const { privateKey, madeAtMs, nextPrivateKey } = stored
   if (typeof privateKey !== 'string' || !isKey(privateKey)) return undefined
   return {

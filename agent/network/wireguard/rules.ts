@@ -11,7 +11,7 @@ import { ENCRYPTED_VXLAN_PORT } from '../../../services/net/reserved-ports.ts'
  * Name of the nftables set of bridges and subnets that are routed through the tunnel. The set only
  * exists while it has elements.
  */
-export const SEALED_SET = 'sealed'
+export const ROUTED_SET = 'routed'
 
 /** Encryption rules for the shared firewall chains, and the sets that those rules reference. */
 export interface EncryptionRules {
@@ -66,13 +66,13 @@ function routedRules(all: readonly NetworkPlan[]): EncryptionRules {
   return {
     ...NOTHING,
     parts: [
-      set(SEALED_SET, 'ifname . ipv4_addr', places, 'interval'),
+      set(ROUTED_SET, 'ifname . ipv4_addr', places, 'interval'),
       chain('keep_source', '', keep),
     ],
     pass: [`${into} ${MARKED}`, `${outOf} ${MARKED}`],
     forward: [
-      `${into} iifname . ip daddr != @sealed drop comment "drop outside traffic to an encrypted network"`,
-      `${outOf} oifname . ip saddr != @sealed drop comment "drop traffic that leaves an encrypted network"`,
+      `${into} iifname . ip daddr != @routed drop comment "drop outside traffic to an encrypted network"`,
+      `${outOf} oifname . ip saddr != @routed drop comment "drop traffic that leaves an encrypted network"`,
       `${outOf} accept`,
     ],
     keep: [`${into} jump keep_source comment "skip engine masquerading for task traffic"`],

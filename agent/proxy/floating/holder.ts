@@ -1,6 +1,7 @@
 // Adds the floating address to this host while the leader assigns it here, and announces it.
 import { isIPv4 } from 'node:net'
 import type { ProxyFrame } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
@@ -181,7 +182,7 @@ export async function releaseFloatingAddress(host: FloatingHost): Promise<void> 
 }
 
 async function recorded({ fs, recordPath }: FloatingHost): Promise<string> {
-  return new TextDecoder().decode(await fs.read(recordPath))
+  return decodeUtf8(await fs.read(recordPath))
 }
 
 async function readLinks(host: FloatingHost): Promise<readonly AddressedLink[]> {

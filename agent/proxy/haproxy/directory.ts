@@ -2,6 +2,7 @@
 // the daemon's user, which is also the user of HAProxy's master process.
 import { basename, join } from 'node:path'
 import pLimit from 'p-limit'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import {
   formatLayout,
@@ -91,7 +92,7 @@ export class HaproxyDirectory {
   async #read(files: readonly string[]): Promise<void> {
     await pLimit(CONCURRENT_FILES).map(new Set(files), async file => {
       const data = await this.#fs.read(join(this.path, file))
-      if (data) this.#files.set(file, new TextDecoder().decode(data))
+      if (data) this.#files.set(file, decodeUtf8(data))
       else this.#files.delete(file)
     })
   }

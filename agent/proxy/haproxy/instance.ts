@@ -1,7 +1,7 @@
 // Keeps HAProxy running with the wanted plan: starts it, reloads it, and restarts it if it hangs.
 import { join } from 'node:path'
 import type { EndpointEntry } from '../../../proto/index.ts'
-import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
+import { hasCode, ignoreCodes, messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import type { RequestLog } from '../request-log.ts'
@@ -12,12 +12,21 @@ import { HaproxyDirectory } from './directory.ts'
 import { type HaproxyLayout, hasSameConfig } from './layout.ts'
 import { fallbackOf } from './plan/certificates.ts'
 import { RequestRecorder } from './recorder.ts'
-import { awaitWorker, findWorker, reloadWorker } from './socket/master.ts'
+import {
+  askWorker,
+  awaitWorker,
+  findWorker,
+  listOldWorkers,
+  reloadWorker,
+} from './socket/master.ts'
 import type { HaproxySockets } from './socket/sockets.ts'
 import { CONFIG_FILE, type HaproxyHost, type HaproxyPlan, type HaproxyProcess } from './types.ts'
 import { HaproxyWorker } from './worker.ts'
-import type { HaproxyStatRow } from './socket/stats.ts'
-import { readOldWorkers } from './old-workers.ts'
+import { type HaproxyStatRow, parseStats } from './socket/stats.ts'
+import type { HaproxyConnectionDeps } from './socket/connection.ts'
+
+/** The type mask 4 selects the rows of servers. */
+const SHOW_SERVERS = 'show stat -1 4 -1'
 
 /** Each reload leaves a process behind for as long as that process has a WebSocket. */
 export const RELOAD_INTERVAL_MS = 2_000
@@ -261,3 +270,21 @@ export class HaproxyInstance {
 
 /** A failed start or reload is repeated immediately if this value changes. */
 const inputOf = ({ binaryStamp, plan }: HaproxyLayout): string => `${binaryStamp}\n${plan.config}`
+
+/**
+ * After a reload, the replaced workers finish their requests, which can take hours for WebSockets
+ * and streams. The current worker's counters do not include them.
+ * Returns the servers that still have requests in flight in a replaced worker.
+ */
+async function readOldWorkers(
+  deps: HaproxyConnectionDeps,
+  dir: string,
+): Promise<readonly HaproxyStatRow[]> {
+  const rows: HaproxyStatRow[] = []
+  for (const pid of await listOldWorkers(deps, dir)) {
+    // The worker exits as soon as its last request has ended.
+    const csv = await askWorker(deps, dir, pid, SHOW_SERVERS).catch(ignoreCodes('Unavailable'))
+    rows.push(...parseStats(csv ?? '').filter(({ inFlight }) => inFlight > 0))
+  }
+  return rows
+}

@@ -1,4 +1,5 @@
 // Keeps a reader on the ring of each HAProxy worker, and lets replaced workers exit.
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import { Loop, type LoopContext } from '../../../runtime/loop.ts'
@@ -67,9 +68,9 @@ export class RequestRecorder {
   }
 
   #workerOf(pid: string): RecordedWorker {
-    const worker = this.#workers.get(pid) ?? { reader: new RingReader(this.#deps, pid) }
-    this.#workers.set(pid, worker)
-    return worker
+    return this.#workers.getOrInsertComputed(pid, () => ({
+      reader: new RingReader(this.#deps, pid),
+    }))
   }
 
   async #checkOldWorkers(): Promise<void> {
@@ -92,7 +93,7 @@ export class RequestRecorder {
     const path = workersFile(dir)
     const pids = [...this.#workers.keys()]
     if (this.#savedPids === undefined) {
-      this.#savedPids = new TextDecoder().decode(await fs.read(path))
+      this.#savedPids = decodeUtf8(await fs.read(path))
       // Reading resumes without a gap only if the previous agent left just the same worker.
       if (this.#savedPids !== '' && this.#savedPids !== pids[0]) requests.lost()
     }

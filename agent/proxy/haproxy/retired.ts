@@ -1,4 +1,4 @@
-// Decides when a server that has left the plan can be deleted. Older releases of HAProxy, including
+// Decides when a server that has left the plan can be deleted. Older versions of HAProxy, including
 // 2.6.12, can crash if a request still refers to a deleted server. They check only the server's
 // connections, but a request also refers to its server before connecting and after disconnecting.
 import type { Clock } from '../../../runtime/clock.ts'

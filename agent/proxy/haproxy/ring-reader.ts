@@ -129,8 +129,9 @@ export class RingReader {
         const request = parseRingLine(line)
         if (request) {
           const timeUs = (pass.lastUs = nextTime(pass.lastUs, request.timeUs))
-          let origin = origins.get(request.origin)
-          if (!origin) origins.set(request.origin, (origin = parseOrigin(request.origin)))
+          const origin = origins.getOrInsertComputed(request.origin, () =>
+            parseOrigin(request.origin),
+          )
           const isCopied =
             timeUs <= pass.skipsUntilUs ||
             (requests.mayHave(timeUs) && (await requests.has(origin, timeUs)))

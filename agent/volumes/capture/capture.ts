@@ -3,7 +3,7 @@
 // data while the containers run, and the pause lasts until the changed files have been read again.
 import type { VolumeReport } from '../../../proto/index.ts'
 import { hasCode } from '../../../runtime/errors.ts'
-import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
+import { pausesIfNeeded } from '../../../services/backup/mode.ts'
 import { type QuiesceOptions, whileQuiesced } from '../quiesce.ts'
 import { mayBeTorn, rereadMs } from '../torn-read.ts'
 import { type VolumeClone, withClones } from './clone.ts'

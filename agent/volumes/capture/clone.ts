@@ -2,12 +2,13 @@
 // restic reads the clones after the containers have resumed.
 import { basename, dirname, relative } from 'node:path'
 import { sleep } from '../../../runtime/clock.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
+import { LONG_MS, runTool } from '../../tools/run-tool.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { CLONE_PREFIX, type ResticCache } from '../restic/cache.ts'
 import { allFinished } from '../suspension.ts'
 import { requireRsync } from '../transfer.ts'
-import { LONG_MS, runTool } from '../workspace.ts'
 import { type CaptureDeps, type FinalPass, forEach, type CaptureSource } from './source.ts'
 
 /** A clone is abandoned if less than this is free, or less than this share of a small disk. */
@@ -74,7 +75,7 @@ export class VolumeClone {
     // A host path can contain the daemon's data directory.
     if (!relative(path, this.#directory).startsWith('../')) return false
     try {
-      const failedAt = new TextDecoder().decode(await fs.read(this.#failureRecord))
+      const failedAt = decodeUtf8(await fs.read(this.#failureRecord))
       if (Math.abs(clock.now() - Number(failedAt)) < RETRY_MS) return false
       await this.#cache.removeClone()
       await this.#cache.recordClone(this.#directory)

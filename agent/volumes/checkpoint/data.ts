@@ -1,10 +1,10 @@
 // Finds the data that a checkpoint copies or replaces.
 import type { CheckpointSource } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { isOnNetwork, mountsAround, mountsOf } from '../../../runtime/host-paths.ts'
 import type { BackupDeps } from '../backup.ts'
-import type { LocalEngineVolume } from '../engine-volumes.ts'
-import { requireLocalVolume } from '../transfer.ts'
+import { type LocalEngineVolume, requireLocalVolume } from '../engine-volumes.ts'
 import { nameOf } from './copies.ts'
 
 /**
@@ -45,5 +45,5 @@ export async function areOnOneMount(deps: BackupDeps, a: string, b: string): Pro
 }
 
 async function mountTable({ fs }: BackupDeps): Promise<string> {
-  return new TextDecoder().decode(await fs.read('/proc/self/mountinfo'))
+  return decodeUtf8(await fs.read('/proc/self/mountinfo'))
 }

@@ -2,11 +2,10 @@
 // are copied to a volume, which is then exchanged like any other copy.
 import type { CheckpointSource } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { runScript } from '../local-copy/tools.ts'
-import { removeVolume } from '../replacement.ts'
 import { PRESERVE_FLAGS } from '../rsync.ts'
-import { COMPLETE, hasMarker, setMarker } from './copies.ts'
+import { openAside } from '../swap/aside.ts'
+import { removeVolume, COMPLETE, hasMarker, setMarker } from '../swap/files.ts'
 import type { CheckpointDeps } from './take.ts'
 
 /** A single file keeps its name in the volume. */
@@ -29,12 +28,7 @@ export async function copyLeftPath(
 ): Promise<void> {
   if (!leftAt) return
   await requireLeftPath(deps, leftAt)
-  const { volumes } = deps
-  const labels = { [SET_ASIDE_LABEL]: volume }
-  const copy =
-    (await volumes.inspect(name)) ?? (await volumes.create({ name, labels, options: {} }))
-  if (copy.labels[SET_ASIDE_LABEL] !== volume)
-    throw new StatusError('FailedPrecondition', `volume name ${name} is already in use on the node`)
+  const copy = await openAside(deps, name, volume)
   if (await hasMarker(deps, copy, COMPLETE)) return
   try {
     await runScript(deps, { isInUse: false, signal }, [COPY, leftAt, copy.path])

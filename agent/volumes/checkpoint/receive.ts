@@ -5,8 +5,10 @@ import { hasCode } from '../../../runtime/errors.ts'
 import { runScript } from '../local-copy/tools.ts'
 import { fetchByRsync } from '../rsync.ts'
 import { fillWithinReserve } from '../space.ts'
+import { COMPLETE, setMarker } from '../swap/files.ts'
+import { openStaging, SPARE_BYTES } from '../swap/staging.ts'
 import { fetchSeedRecord, requireOffer, requireRsync } from '../transfer.ts'
-import { addSpare, COMPLETE, removeCopies, setMarker, SPARE_BYTES } from './copies.ts'
+import { addSpare, removeCopies } from './copies.ts'
 import type { CheckpointDeps } from './take.ts'
 
 /**
@@ -19,11 +21,10 @@ export async function receiveCopy(
   fetch: FetchVolume,
   signal: AbortSignal,
 ): Promise<void> {
-  const { volumes, links } = deps
+  const { links } = deps
   const offer = requireOffer(fetch)
   await requireRsync(deps)
-  const copy =
-    (await volumes.inspect(name)) ?? (await volumes.create({ name, labels: {}, options: {} }))
+  const copy = await openStaging(deps, name)
   const { path } = copy
   await setMarker(deps, copy, COMPLETE, false)
   try {

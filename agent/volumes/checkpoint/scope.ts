@@ -1,8 +1,8 @@
 // Applies a PathScope with the host's tools.
 // @see docs/design/checkpoints.md#overlapping-paths
 import type { PathScope } from '../../../proto/index.ts'
-import { isWithin } from '../../../services/model/host-path.ts'
-import { WHOLE_SCOPE } from '../../../services/model/path-scope.ts'
+import { isWithin } from '../../../services/data/host-path.ts'
+import { WHOLE_SCOPE } from '../../../services/data/path-scope.ts'
 import type { CopyPass } from '../local-copy/tools.ts'
 import { type SpaceDeps, usedBytes } from '../space.ts'
 

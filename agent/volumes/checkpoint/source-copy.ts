@@ -1,13 +1,16 @@
 // Copies one volume, directory or single file into an engine volume.
 import { basename } from 'node:path'
 import type { CheckpointSource } from '../../../proto/index.ts'
-import { isInScope } from '../../../services/model/path-scope.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
+import { isInScope } from '../../../services/data/path-scope.ts'
 import type { BackupDeps } from '../backup.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { type CopyPass, runScript } from '../local-copy/tools.ts'
 import { recordPath } from '../seed/record.ts'
-import { addSpare, besideData, COMPLETE, setMarker, SPARE_BYTES } from './copies.ts'
+import { besideData, COMPLETE, setMarker } from '../swap/files.ts'
+import { SPARE_BYTES } from '../swap/staging.ts'
+import { addSpare } from './copies.ts'
 import { type SpaceDeps, usedBytes } from '../space.ts'
 import { bytesInScope } from './scope.ts'
 
@@ -63,7 +66,7 @@ export class SourceCopy {
     const deps = this.#deps
     await setMarker(deps, this.copy, COMPLETE, false)
     const progress = await deps.fs.read(besideData(this.copy, PROGRESS))
-    if (progress) this.#local.load(new TextDecoder().decode(progress))
+    if (progress) this.#local.load(decodeUtf8(progress))
     await addSpare(deps, this.copy, pass)
     if (this.#data.isHostPath) return
     // The record cannot change, because the agent rejects seeding during the request.

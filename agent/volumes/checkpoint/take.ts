@@ -12,9 +12,11 @@ import type { BackupDeps } from '../backup.ts'
 import type { Barrier } from '../barrier.ts'
 import { type CopyPass, diskFullError } from '../local-copy/tools.ts'
 import { requireCurrentData } from '../moved.ts'
-import { whileQuiesced } from '../quiesce.ts'
+import { type QuiesceOptions, whileQuiesced } from '../quiesce.ts'
 import { allFinished } from '../suspension.ts'
-import { COMPLETE, removeCopies, requireCopyNames, setMarker } from './copies.ts'
+import { COMPLETE, setMarker } from '../swap/files.ts'
+import { openStaging } from '../swap/staging.ts'
+import { removeCopies, requireCopyNames } from './copies.ts'
 import { findData } from './data.ts'
 import { SourceCopy } from './source-copy.ts'
 import { diskOf, requireSpace, type SpaceDeps, whileSpaceLasts } from '../space.ts'
@@ -64,16 +66,13 @@ async function openCopies(
   deps: CheckpointDeps,
   sources: readonly CheckpointSource[],
 ): Promise<readonly SourceCopy[]> {
-  const { volumes } = deps
   const copies: SourceCopy[] = []
   for (const source of sources) {
     const { volume, directory, dataMark, copy: name } = source
     await requireCurrentData(deps, [volume], directory || volume, dataMark)
     const data = await findData(deps, source)
     if (!data) continue
-    const copy =
-      (await volumes.inspect(name)) ?? (await volumes.create({ name, labels: {}, options: {} }))
-    copies.push(new SourceCopy(deps, source, data, copy))
+    copies.push(new SourceCopy(deps, source, data, await openStaging(deps, name)))
   }
   return copies
 }
@@ -81,11 +80,12 @@ async function openCopies(
 /** @returns how long the containers were paused */
 async function copyAll(
   deps: CheckpointDeps,
-  { sources }: CheckpointOrder,
+  { sources, yields }: CheckpointOrder,
   copies: readonly SourceCopy[],
   context: CheckpointContext,
 ): Promise<number> {
-  const names = sources.map(({ volume }) => volume)
+  const pause = sources.map(({ volume }) => volume)
+  const { barrier } = context
   const disk = copies[0] && diskOf(copies[0].copy.path)
   const first = { isInUse: true, signal: context.signal }
   let neededBytes = 0
@@ -96,7 +96,7 @@ async function copyAll(
 
   const pausedMs = await whileSpaceLasts(deps, disk, context.signal, progress, async signal => {
     for (const each of copies) await each.begin({ ...first, signal })
-    const paused = await copyWithPause(deps, names, copies, context.barrier, signal)
+    const paused = await copyWithPause(deps, copies, { pause, yields, barrier, signal })
     for (const each of copies) await each.sync({ isInUse: false, signal })
     return paused
   })
@@ -120,10 +120,13 @@ function copyLastChanges(copies: readonly SourceCopy[], signal: AbortSignal): Pr
 /** @returns how long the containers were paused */
 async function copyWithPause(
   deps: CheckpointDeps,
-  pause: readonly string[],
   copies: readonly SourceCopy[],
-  barrier: Barrier | undefined,
-  signal: AbortSignal,
+  {
+    pause,
+    yields,
+    barrier,
+    signal,
+  }: Pick<QuiesceOptions, 'pause' | 'yields' | 'barrier' | 'signal'>,
 ): Promise<number> {
   const sinceMs = deps.clock.monotonic()
   await copyInUse(copies, signal)
@@ -132,6 +135,7 @@ async function copyWithPause(
   if (elapsedMs > CATCH_UP_MS) await catchUp()
   const options = {
     pause,
+    yields,
     stop: [],
     limitMs: Math.max(PAUSE_LIMIT_MS, elapsedMs),
     signal,

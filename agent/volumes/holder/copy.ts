@@ -1,7 +1,7 @@
 import { chunks } from '../../../runtime/collections.ts'
 import type { CopyRepository, VolumeReport } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { DEFAULT_PASSWORD } from '../../../services/model/backup-password.ts'
+import { DEFAULT_PASSWORD } from '../../../services/backup/password.ts'
 import { type ResticDeps, ResticProcess } from '../restic/process.ts'
 import type { ResticSnapshot } from '../restic/snapshots.ts'
 import { Restic } from '../restic/restic.ts'

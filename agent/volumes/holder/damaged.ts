@@ -1,9 +1,10 @@
 // Sets damaged repositories aside, and replaces them with the backups that are still intact. Each
 // damaged copy is stored in `<volume id>.damaged-<time>`, together with its report.
 import type { RepositoryDamage, VolumeSnapshot } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import { tryParseJson } from '../../../runtime/json.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../services/backup/holders.ts'
 import { SET_TAG } from '../restic/history.ts'
 import { listFiles } from '../restic/files.ts'
 import type { ResticDeps, ResticProcess } from '../restic/process.ts'
@@ -72,7 +73,7 @@ export class DamagedCopies {
       const id = NAME.exec(name)?.[1]
       if (id === undefined || id !== (volumeId ?? id)) continue
       const stored = await fs.read(`${heldDir}/${name}/${REPORT_FILE}`)
-      const report = tryParseJson(new TextDecoder().decode(stored))
+      const report = tryParseJson(decodeUtf8(stored))
       if (report) reports.push(report as RepositoryDamage)
     }
     return reports.sort((a, b) => a.atMs - b.atMs)

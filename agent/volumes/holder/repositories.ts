@@ -1,15 +1,16 @@
 // The backup repositories that this node stores for other nodes' volumes, in one directory per
 // volume ID.
 import { Readable } from 'node:stream'
+import { runTool, QUICK_MS } from '../../tools/run-tool.ts'
 import { LatestWork } from '../latest-work.ts'
 import type { ServeRepository, SweepRepositories, VolumeReport } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../services/backup/holders.ts'
 import type { VolumeLinks } from '../links.ts'
 import type { ResticCacheDeps } from '../restic/cache.ts'
-import { runTool, QUICK_MS } from '../workspace.ts'
 import { newRepository } from '../restic/new-repository.ts'
 import { ResticProcess } from '../restic/process.ts'
 import { DamagedCopies } from './damaged.ts'
@@ -209,7 +210,7 @@ export class Repositories {
     const path = `${heldPath(this.#deps, volumeId)}/${UNUSED_FILE}`
     const stored = await fs.read(path)
     if (!stored) await fs.write(path, String(clock.now()))
-    const sinceMs = stored ? Number(new TextDecoder().decode(stored)) : Infinity
+    const sinceMs = stored ? Number(decodeUtf8(stored)) : Infinity
     return clock.now() - sinceMs >= UNUSED_BACKUP_DAYS * 24 * 3_600_000
   }
 

@@ -2,7 +2,7 @@
 // are hard-linked instead of copied, and snapshots keep their IDs.
 import type { Fs } from '../../../runtime/fs.ts'
 import { damagedFiles, listFiles, removeFiles } from '../restic/files.ts'
-import { DEFAULT_PASSWORD } from '../../../services/model/backup-password.ts'
+import { DEFAULT_PASSWORD } from '../../../services/backup/password.ts'
 import { type ResticProcess } from '../restic/process.ts'
 import { canOpen, succeeds } from './scrub.ts'
 

@@ -1,5 +1,6 @@
 // Finds damage in a repository that this node stores. The disk is local, so this reads far more
 // than the node that writes the backups could verify over the network.
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { toStatusError } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import { tryParseJson } from '../../../runtime/json.ts'
@@ -24,7 +25,7 @@ interface ScrubProgress {
 export async function isIntact(fs: Fs, restic: ResticProcess, readsAll: boolean): Promise<boolean> {
   if (!(await canOpen(fs, restic))) return false
   const path = `${restic.repository}/${PROGRESS_FILE}`
-  const stored = tryParseJson(new TextDecoder().decode(await fs.read(path)))
+  const stored = tryParseJson(decodeUtf8(await fs.read(path)))
   const last = { atMs: 0, lastId: '', ...(stored as Partial<ScrubProgress> | undefined) }
   const atMs = restic.clock.now()
   const files = (await listFiles(restic, restic.repository)).filter(

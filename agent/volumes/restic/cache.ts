@@ -1,14 +1,15 @@
 // A node caches the encrypted metadata of the repositories that it writes to. Only backups use a
 // cache: listings and restores always read the destination. A cache can be deleted between backups.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { basename } from 'node:path'
 import pLimit from 'p-limit'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import type { Fs } from '../../../runtime/fs.ts'
 import type { LargeFiles } from '../../../runtime/large-files.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import type { Commands } from '../../tools/commands.ts'
-import { LONG_MS, runTool } from '../workspace.ts'
+import { LONG_MS, runTool } from '../../tools/run-tool.ts'
 
 /** Limit for all idle caches together. */
 const MAX_BYTES = 2 * 2 ** 30
@@ -59,7 +60,7 @@ export class ResticCache {
   async removeClone(): Promise<void> {
     const { fs, commands } = this.deps
     const record = `${this.directory}/clone-path`
-    const path = new TextDecoder().decode(await fs.read(record))
+    const path = decodeUtf8(await fs.read(record))
     if (!basename(path).startsWith(CLONE_PREFIX)) return
     await runTool(commands, LONG_MS, ['rm', '-rf', '--', path])
     await fs.remove(record)
@@ -117,9 +118,7 @@ export class ResticCaches {
       const idle: { readonly name: string; readonly usedAtMs: number }[] = []
       for (const name of (await fs.list(this.#root)).filter(each => !this.#inUse.has(each))) {
         await this.#cache(name).removeClone()
-        const usedAtMs = Number(
-          new TextDecoder().decode(await fs.read(`${this.#root}/${name}/used-at`)),
-        )
+        const usedAtMs = Number(decodeUtf8(await fs.read(`${this.#root}/${name}/used-at`)))
         const isRecent = Math.abs(clock.now() - usedAtMs) < UNUSED_MS
         await fs.remove(isRecent ? this.#cache(name).staging : `${this.#root}/${name}`)
         if (isRecent) idle.push({ name, usedAtMs })
@@ -146,5 +145,5 @@ export class ResticCaches {
 }
 
 function nameOf(destination: string): string {
-  return createHash('sha256').update(destination).digest('hex').slice(0, 32)
+  return hash('sha256', destination).slice(0, 32)
 }

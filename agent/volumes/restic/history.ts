@@ -1,9 +1,9 @@
 // A repository outlives its volume, so it can contain the backups of unrelated data. This module
 // determines which data each snapshot belongs to, and which snapshots expire.
 import type { BackupOrder } from '../../../proto/index.ts'
-import { type RetentionScope, retainedBackups } from '../../../services/model/retention.ts'
+import { type RetentionScope, retainedBackups } from '../../../services/backup/retention.ts'
 import { isVerified, type ResticSnapshot, tagValue, TORN_TAG } from './snapshots.ts'
-import { stackSetSize } from '../../../services/model/stack-backup.ts'
+import { stackSetSize } from '../../../services/backup/stack-backup.ts'
 
 /**
  * Prefix of the tag that contains the backup set's ID. Snapshots with the same ID were captured

@@ -2,9 +2,9 @@
 // about half a second on key derivation, which would also lengthen each container pause. That cost
 // would protect nothing here, because the password is either public or random. Repository format:
 // https://restic.readthedocs.io/en/stable/100_references.html#repository-format
-import { createCipheriv, createHash, scryptSync } from 'node:crypto'
+import { createCipheriv, hash, scryptSync } from 'node:crypto'
 import type { Random } from '../../../runtime/random.ts'
-import { DEFAULT_PASSWORD } from '../../../services/model/backup-password.ts'
+import { DEFAULT_PASSWORD } from '../../../services/backup/password.ts'
 
 const CHEAP = { N: 2, r: 1, p: 1 }
 /**
@@ -62,7 +62,7 @@ export function keyFile(
   const data = sealed(scryptSync(password, salt, 64, CHEAP), bytes(16), masterKey)
   const fields = { ...CHEAP, salt: salt.toString('base64'), data: data.toString('base64') }
   const key = Buffer.from(JSON.stringify({ kdf: 'scrypt', ...fields }))
-  return [`keys/${createHash('sha256').update(key).digest('hex')}`, key]
+  return [`keys/${hash('sha256', key)}`, key]
 }
 
 /**

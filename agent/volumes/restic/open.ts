@@ -1,10 +1,10 @@
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { KnownRepository, VolumeBackup } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { validateCache } from './files.ts'
 import { keyFile, type MasterKey } from './new-repository.ts'
-import { DEFAULT_PASSWORD, OWN_PASSWORD } from '../../../services/model/backup-password.ts'
-import { isRemoteLocation } from '../../../services/model/backup-repository.ts'
+import { DEFAULT_PASSWORD, OWN_PASSWORD } from '../../../services/backup/password.ts'
+import { isRemoteLocation } from '../../../services/backup/repository.ts'
 import { LIST_MS, REQUEST_MS, type ResticProcess, type RunOptions } from './process.ts'
 
 const MAX_KNOWN = 16
@@ -120,5 +120,5 @@ async function locate(
 }
 
 function digest(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16)
+  return hash('sha256', text).slice(0, 16)
 }

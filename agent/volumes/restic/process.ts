@@ -1,7 +1,8 @@
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
-import { DEFAULT_PASSWORD, hasOwnPassword } from '../../../services/model/backup-password.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { DEFAULT_PASSWORD, hasOwnPassword } from '../../../services/backup/password.ts'
 import {
   type CommandResult,
   type Commands,
@@ -152,7 +153,7 @@ export class ResticProcess {
     const cache = options.skipsCache === true ? undefined : this.cache
     const flags = [cache ? `--cache-dir=${cache.metadata}` : '--no-cache', ...args]
     const exports = Object.entries({ ...this.#environment, ...options.environment })
-      .map(([name, value]) => `export ${name}='${value.replaceAll("'", String.raw`'\''`)}'`)
+      .map(([name, value]) => `export ${name}=${shellQuote(value)}`)
       .join('\n')
     // Reading a damaged file again can help only if it was damaged in transit. A restore handles
     // missing files itself.

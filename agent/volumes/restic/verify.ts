@@ -2,6 +2,7 @@
 // and older files are read again in rotation. A cached file is evicted before its turn, so that the
 // cache never stands in for the destination. A ledger next to the cache records the progress.
 import { createHash } from 'node:crypto'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { tryParseJson } from '../../../runtime/json.ts'
 import type { ResticCache } from './cache.ts'
@@ -54,7 +55,7 @@ export async function verifySnapshot(restic: ResticProcess, snapshot: string): P
 async function verifyChanges(restic: ResticProcess, cache: ResticCache): Promise<boolean> {
   const { fs } = cache.deps
   const period = Math.floor(restic.clock.now() / PERIOD_MS)
-  const stored = tryParseJson(new TextDecoder().decode(await fs.read(cache.ledger)))
+  const stored = tryParseJson(decodeUtf8(await fs.read(cache.ledger)))
   const ledger: Ledger = { period, files: [], ...(stored as Partial<Ledger> | undefined) }
   const verified = new Set(ledger.files)
   const length = Math.min(period - ledger.period, GROUPS)

@@ -5,7 +5,7 @@
 import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { FileAttributes, PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SeedKind, keyText } from '../../../services/model/seed.ts'
+import { SeedKind, keyText } from '../../../services/project/seed.ts'
 import { allFinished } from '../suspension.ts'
 import { type VolumeTree, openChild } from '../volume-tree.ts'
 import { type SeedDecision, type SeedRule, decide } from './decide.ts'

@@ -2,7 +2,12 @@
 // contents. This module never modifies the volume.
 import { SeedAction, type SeedEntry } from '../../../proto/index.ts'
 import type { FileAttributes, FileFacts } from '../../../runtime/pinned-file.ts'
-import { SeedKind, pathKey, withExecutableBit, withoutSetId } from '../../../services/model/seed.ts'
+import {
+  SeedKind,
+  pathKey,
+  withExecutableBit,
+  withoutSetId,
+} from '../../../services/project/seed.ts'
 import {
   KINDS,
   type SeedLookup,

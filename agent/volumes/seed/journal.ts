@@ -1,6 +1,6 @@
 // The file format of the seed record and the undo log: JSON lines of the form [path key, value].
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
-import { isSeedPath } from '../../../services/model/seed.ts'
+import { isSeedPath } from '../../../services/project/seed.ts'
 
 /** Fits a 4 KiB path with every byte escaped as six characters, plus several file versions. */
 const LINE_MAX = 32 * 1024

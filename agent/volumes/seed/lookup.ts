@@ -1,7 +1,7 @@
 // Reads what a volume has at a path, for comparison with seeded versions.
 import { type Hash, createHash } from 'node:crypto'
 import type { FileFacts, PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SeedKind, parentKey } from '../../../services/model/seed.ts'
+import { SeedKind, parentKey } from '../../../services/project/seed.ts'
 import type { VolumeTree } from '../volume-tree.ts'
 import type { SeedRecord, SeededVersion } from './record.ts'
 
@@ -104,10 +104,7 @@ export async function* namesIn({ tree }: SeedView, key: string): AsyncGenerator<
   if (!tree) return
   if (key === '') return yield* tree.root.names()
   const parent = await tree.parentOf(key)
-  const directory = parent.kind === 'found' ? await parent.directory.child(parent.name) : undefined
-  try {
-    if (directory?.facts.kind === 'directory') yield* directory.names()
-  } finally {
-    await directory?.close()
-  }
+  await using directory =
+    parent.kind === 'found' ? await parent.directory.child(parent.name) : undefined
+  if (directory?.facts.kind === 'directory') yield* directory.names()
 }

@@ -6,7 +6,7 @@ import type { SeedEntry } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { HostFiles } from '../../../runtime/host-files.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SEED_LIMITS } from '../../../services/model/seed.ts'
+import { SEED_LIMITS } from '../../../services/project/seed.ts'
 import { journalLines, readJournal } from './journal.ts'
 
 /**

@@ -9,7 +9,7 @@ import {
   describeFiles,
   keyBytes,
   keyText,
-} from '../../../services/model/seed.ts'
+} from '../../../services/project/seed.ts'
 import { type SeedTarget, applyDecisions } from './apply.ts'
 import type { SeedDecision } from './decide.ts'
 import { KINDS, hashOf, lookUpPath } from './lookup.ts'

@@ -76,6 +76,11 @@ export class Seeder {
     return make(v1.SeedReport, step.isDone ? await step.result : { running: true })
   }
 
+  isWriting(volume: string): boolean {
+    const { step } = this.#open.get(volume) ?? {}
+    return step?.isWrite === true && !step.isDone
+  }
+
   /**
    * Cancels the volume's running seed step if it is a write step, and waits until it has stopped.
    */

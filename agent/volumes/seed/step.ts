@@ -22,13 +22,16 @@ import {
   pathKey,
   validateSeedBatch,
   validateSeedChunk,
-} from '../../../services/model/seed.ts'
+} from '../../../services/project/seed.ts'
 import type { Commands } from '../../tools/commands.ts'
-import type { LocalEngineVolume, EngineVolumes } from '../engine-volumes.ts'
+import { runTool } from '../../tools/run-tool.ts'
+import {
+  type LocalEngineVolume,
+  type EngineVolumes,
+  requireLocalVolume,
+} from '../engine-volumes.ts'
 import { type DataMarkDeps, requireData } from '../marks.ts'
-import { requireLocalVolume } from '../transfer.ts'
 import { VolumeTree, openChild } from '../volume-tree.ts'
-import { runTool } from '../workspace.ts'
 import { findDatabases } from '../find-databases.ts'
 import { type SeedTarget, applyBatch, diskError } from './apply.ts'
 import { decide } from './decide.ts'

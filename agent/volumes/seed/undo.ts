@@ -3,7 +3,7 @@
 import type { SeedOrder } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
-import { SeedKind } from '../../../services/model/seed.ts'
+import { SeedKind } from '../../../services/project/seed.ts'
 import { openChild } from '../volume-tree.ts'
 import type { SeedDecision } from './decide.ts'
 import { journalLines, readJournal } from './journal.ts'

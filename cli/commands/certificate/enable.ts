@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { make } from '../../../proto/codec.ts'
 import { type AcmeSettings, v1 } from '../../../proto/index.ts'
-import { utf16Of } from '../../../services/format/text-file.ts'
+import { decodeFile } from '../../../services/format/text-file.ts'
 import {
   LETS_ENCRYPT,
   LETS_ENCRYPT_TERMS,
@@ -86,7 +86,7 @@ function edited(
 async function readRoot(context: CommandContext, path?: string): Promise<string | undefined> {
   if (!path) return path
   const bytes = await context.readFile(path)
-  const text = new TextDecoder(utf16Of(bytes)).decode(bytes)
+  const text = decodeFile(bytes)
   if (text.includes('-----BEGIN CERTIFICATE-----')) return text
   throw usage(`--root: ${path} does not contain a PEM certificate`)
 }

@@ -7,8 +7,6 @@ import { type PlaceFlags, placeOf, withPlace } from '../../flags/place.ts'
 import { restoredText } from '../../output/recovery.ts'
 import { rejoinText } from '../../output/rejoin.ts'
 import { requireFileName } from '../../flags/file-name.ts'
-import { Failure } from '../../failure.ts'
-import type { LocalInfoResponse } from '../../../proto/index.ts'
 
 interface RestoreFlags extends SourceFlags, PlaceFlags {
   readonly node?: string
@@ -35,7 +33,6 @@ export function command(context: CommandContext): Command {
       return withBackup(context, file, flags, async ({ state, content }) => {
         const api = await context.connect()
         const { node = '', drill = false } = flags
-        if (drill) requireDrillSupport(await api.local.info({}))
         const target = { ...placeOf(flags), node, drill }
         // The content goes first, so that the first tasks find it and a failure can be retried.
         if (content) {
@@ -48,12 +45,4 @@ export function command(context: CommandContext): Command {
         context.stderr.write(rejoinText(restored))
       })
     })
-}
-
-/** An older daemon would ignore the option. Any daemon rejects a restore while it is active. */
-function requireDrillSupport({ state, supportsDrill, version }: LocalInfoResponse): void {
-  if (state !== 'active' && !supportsDrill)
-    throw new Failure(
-      `the daemon (version ${version}) does not support --drill; upgrade and restart it`,
-    )
 }

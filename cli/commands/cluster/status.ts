@@ -20,21 +20,28 @@ export function command(context: CommandContext): Command {
     .action(async ({ format }: ReportFlags) => {
       const api = await context.connect()
       const response = await api.control.listProblems({ hostLoss: true })
-      const { problems, volumesWithoutBackup: bare, hostLoss } = response
-      const names = format === undefined ? [...problems.map(({ name }) => name), ...bare] : []
+      const { problems, copyProblems, volumesWithoutBackup: bare, hostLoss } = response
+      const all = [...problems, ...copyProblems]
+      const names = format === undefined ? [...all.map(({ name }) => name), ...bare] : []
       const titles = await anonymousVolumeTitles(api, names)
       const titleOf = (name: string): string => titles.get(name) ?? name
-      const lines = problemLines(problems.map(each => ({ ...each, name: titleOf(each.name) })))
+      const linesOf = (listed: readonly Problem[]): readonly ProblemLine[] =>
+        problemLines(listed.map(each => ({ ...each, name: titleOf(each.name) })))
+      const lines = linesOf(problems)
       if (format !== undefined) {
         const report = {
           Problems: problems.map(problemReport),
+          SealedCopyProblems: copyProblems.map(problemReport),
           VolumesWithoutBackup: bare,
           HostLoss: hostLossReport(hostLoss),
         }
         context.stdout.write(renderObject(report, format))
       } else {
-        const rows = [['SEVERITY', 'OBJECT', 'PROBLEM'], ...lines.flatMap(problemRows)]
-        context.stdout.write(problems.length > 0 ? table(rows) : 'No problems\n')
+        context.stdout.write(problems.length > 0 ? problemTable(lines) : 'No problems\n')
+        if (copyProblems.length > 0)
+          context.stdout.write(
+            `\nIn sealed copies, which do not affect the exit code:\n${problemTable(linesOf(copyProblems))}`,
+          )
         if (bare.length > 0)
           context.stdout.write(
             `\nVolumes without backups: ${namesText(bare.map(titleOf))}; see: skein volume backup --help\n`,
@@ -46,6 +53,10 @@ export function command(context: CommandContext): Command {
           exit: Exit.PROBLEMS,
         })
     })
+}
+
+function problemTable(lines: readonly ProblemLine[]): string {
+  return table([['SEVERITY', 'OBJECT', 'PROBLEM'], ...lines.flatMap(problemRows)])
 }
 
 function problemRows({

@@ -8,28 +8,28 @@ import {
   brokenPaths,
   brokenPathText,
   pathsToTasks,
-} from '../../../services/model/broken-paths.ts'
-import { projectOfService } from '../../../services/model/compose-project.ts'
-import { shutdownDelayText } from '../../../services/model/task-shutdown.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { rolloutText } from '../../../services/model/rollout.ts'
-import { isRunnable, isTerminal, observedState } from '../../../services/model/task.ts'
+} from '../../../services/net/broken-paths.ts'
+import { projectOfService } from '../../../services/project/compose-project.ts'
+import { shutdownDelayText } from '../../../services/task/shutdown.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { rolloutText } from '../../../services/release/rollout.ts'
+import { isRunnable, isTerminal, observedState } from '../../../services/task/task.ts'
 import {
   failedTask,
   rollbackAdvice,
   rollbackRisk,
   servingText,
   failureCause,
-} from '../../../services/model/serving-text.ts'
-import { isPaused, pauseText } from '../../../services/model/update.ts'
-import { watchText } from '../../../services/model/watch-text.ts'
+} from '../../../services/release/serving-text.ts'
+import { isPaused, pauseText } from '../../../services/release/update.ts'
+import { watchText } from '../../../services/release/watch-text.ts'
 import { dataFinding, rolledBackText } from '../../../services/status/updates.ts'
 import { countReplicas } from '../../../services/status/replicas.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { replicasText } from '../../model/replicas.ts'
-import { taskStateText, updateStateName } from '../../../services/model/enum-names.ts'
+import { taskStateText, updateStateName } from '../../../services/kinds/enum-names.ts'
 import { routeReports } from '../../model/route-report.ts'
 import {
   earlierFailure,
@@ -43,18 +43,18 @@ import { ago } from '../../output/ago.ts'
 import { explanationLines } from '../../output/explanation.ts'
 import { routeLines } from '../../output/routes.ts'
 import { linesText } from '../../output/table.ts'
-import { hasExitedEarly } from '../../wait/early-exit.ts'
+import { hasExitedEarly } from '../../../services/task/early-exit.ts'
 import type { SlotView } from '../../wait/view.ts'
 import { taskWhy } from '../../wait/run.ts'
 import { findSubject } from './why-subject.ts'
 import { autoscaleLines } from '../../output/autoscale.ts'
 import { retirementText } from '../../../services/status/replacement.ts'
-import { waitText } from '../../../services/model/wait.ts'
+import { waitText } from '../../../services/wait/wait.ts'
 import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/status/waits.ts'
 import { dataRollbackFinding } from '../../../services/status/checkpoints.ts'
 import { encryptionWait } from '../../../services/net/encryption.ts'
 import { checkpointsOf } from '../../model/stack-checkpoints.ts'
-import { networkProblemLines, unavailablePorts } from '../../../services/model/network-problems.ts'
+import { networkProblemLines, unavailablePorts } from '../../../services/net/problems.ts'
 
 /**
  * Maximum number of tasks per service to explain individually. The remaining tasks usually have the

@@ -4,7 +4,7 @@ import { type CreateOneOffResponse, OneOffStage, type OneOffStatus } from '../..
 import { sleep } from '../../../runtime/clock.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { READ_ONLY_LABEL, readOnlyAdvice } from '../../../services/model/commands.ts'
+import { READ_ONLY_LABEL, readOnlyAdvice } from '../../../services/task/commands.ts'
 import { OneOffFollower } from '../../../services/one-off/follower.ts'
 import type { Api } from '../../connection.ts'
 import { ContainerClient } from '../../container/client.ts'
@@ -30,7 +30,7 @@ const REJECTED_FLAGS: Readonly<Record<string, string>> = {
   '-v, --volume <mount>': "the command has the service's volumes; send files to its input with -i",
   '--network <name>': "the command has the service's networks",
   '--name <name>': "the command's job is named after the service",
-  '--build': "the command has the service's image; deploy with --build first",
+  '--build': "the command has the service's image; deploy first to build it",
 }
 
 interface Options extends ProcessOptions {
@@ -179,10 +179,6 @@ async function remove(
 }
 
 async function explained(api: Api, error: unknown, target: string): Promise<unknown> {
-  if (hasCode(error, 'Unimplemented'))
-    return new Failure('one-off commands require Skein 0.4 on the managers', {
-      next: ['skein upgrade'],
-    })
   if (!hasCode(error, 'NotFound')) return error
   const suggestion = didYouMean(target, await OBJECT_NAMES.service(api).catch(() => []))
   const next = suggestion ? [suggestion] : ['to list the services: skein service ls', DOCKER_RUN]

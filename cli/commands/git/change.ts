@@ -1,6 +1,5 @@
 import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
-import { withGitApi } from '../../git/api.ts'
 
 const DESCRIPTIONS = {
   pause: 'Stop deploying new commits. A deploy that has started continues',
@@ -13,10 +12,9 @@ export function command(context: CommandContext, verb: keyof typeof DESCRIPTIONS
   return new Command(verb)
     .description(DESCRIPTIONS[verb])
     .argument('<stack>')
-    .action((stack: string) =>
-      withGitApi(context, async ({ control }) => {
-        await control[`${verb}Git`]({ stack })
-        context.stdout.write(`${stack}\n`)
-      }),
-    )
+    .action(async (stack: string) => {
+      const { control } = await context.connect()
+      await control[`${verb}Git`]({ stack })
+      context.stdout.write(`${stack}\n`)
+    })
 }

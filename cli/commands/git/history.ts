@@ -2,7 +2,6 @@ import { Command } from 'commander'
 import type { GitAttempt } from '../../../proto/index.ts'
 import { GIT_STATES, shortCommit } from '../../../services/git/link-text.ts'
 import type { CommandContext } from '../../context.ts'
-import { withGitApi } from '../../git/api.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { timeReport } from '../../output/report.ts'
@@ -12,16 +11,11 @@ export function command(context: CommandContext): Command {
   return addListOptions(new Command('history'))
     .description("List a link's last 20 attempts to deploy a commit, newest first")
     .argument('<stack>')
-    .action((stack: string, flags: ListFlags) =>
-      withGitApi(
-        context,
-        async ({ control }) => {
-          const { attempts } = await control.listGitAttempts({ stack })
-          context.stdout.write(renderList(attempts, fields(context.clock.now(), flags), flags))
-        },
-        '0.5',
-      ),
-    )
+    .action(async (stack: string, flags: ListFlags) => {
+      const { control } = await context.connect()
+      const { attempts } = await control.listGitAttempts({ stack })
+      context.stdout.write(renderList(attempts, fields(context.clock.now(), flags), flags))
+    })
 }
 
 function fields(nowMs: number, { trunc }: ListFlags): readonly ListField<GitAttempt>[] {

@@ -5,10 +5,10 @@ import { setupSteps, shortCommit } from '../../../services/git/link-text.ts'
 import { parseGitUrl } from '../../../services/git/url.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
-import { Failure, unlessMissing, usage } from '../../failure.ts'
+import { unlessMissing, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
 import { read } from '../../flags/values.ts'
-import { readLink, withGitApi } from '../../git/api.ts'
+import { readLink } from '../../git/api.ts'
 import { type GitLinkFlags, givenSecrets, givenSettings } from '../../git/link-flags.ts'
 import { waitForAttempt } from '../../git/wait.ts'
 import { addWaitOptions } from '../../spec/options.ts'
@@ -27,7 +27,7 @@ export function command(context: CommandContext): Command {
       // A URL may contain a password, so these errors do not repeat the arguments.
       if (/[/:@]/.test(stack)) throw usage("the first argument must be the stack's name", USAGE)
       if (url !== undefined) read('URL', url.trim(), parseGitUrl)
-      await withGitApi(context, api => link(context, api, stack, url?.trim(), flags))
+      await link(context, await context.connect(), stack, url?.trim(), flags)
     })
 }
 
@@ -104,8 +104,6 @@ async function link(
     })
   })
   printSaved(context, stack, response)
-  if (secrets.webhookSecret && secrets.webhookSecret !== response.webhookSecret)
-    throw new Failure('the leader is too old for --webhook-secret-file; upgrade the managers')
   const saved = response.status?.link
   const isDeferred = saved?.paused && !saved.pin?.ignoresPause
   if (saved?.pin && !isDeferred) {

@@ -4,7 +4,6 @@ import { sanitizeLine } from '../../../runtime/text.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, isTransient } from '../../failure.ts'
-import { outdatedManagers, withGitApi } from '../../git/api.ts'
 import { AttemptPrinter } from '../../git/printer.ts'
 
 const FOLLOW_MS = 1_000
@@ -24,8 +23,8 @@ export function command(context: CommandContext): Command {
         .argParser(attemptNumber)
         .conflicts('follow'),
     )
-    .action((stack: string, flags: GitLogsFlags) =>
-      withGitApi(context, api => logs(context, api, stack, flags)),
+    .action(async (stack: string, flags: GitLogsFlags) =>
+      logs(context, await context.connect(), stack, flags),
     )
 }
 
@@ -49,7 +48,6 @@ async function logs(
   const show = async (): Promise<void> => {
     const request = { stack, ...(number && { attempt: number }) }
     const { attempt, checkError } = (await api.control.getGitLog(request)).status?.link ?? {}
-    if (number && attempt?.number !== number) throw outdatedManagers('0.5')
     if (attempt) {
       printer.printOutput(attempt)
       printer.printState(attempt)

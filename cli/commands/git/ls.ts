@@ -11,7 +11,6 @@ import {
   shortCommit,
 } from '../../../services/git/link-text.ts'
 import type { CommandContext } from '../../context.ts'
-import { withGitApi } from '../../git/api.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { timeReport } from '../../output/report.ts'
@@ -22,19 +21,18 @@ type LinkField = ListField<GitLinkStatus>
 export function command(context: CommandContext): Command {
   return addListOptions(new Command('ls'))
     .description('List Git links with their deployed and newest commits, and any failures')
-    .action((flags: ListFlags) =>
-      withGitApi(context, async ({ control }) => {
-        const links = (await control.listGitLinks({})).links.toSorted((a, b) =>
-          naturalCompare(linkedStack(a), linkedStack(b)),
-        )
-        const fields = [...columns(context.clock.now(), flags), ...DETAILS]
-        context.stdout.write(renderList(links, fields, flags))
-        if (flags.format !== undefined || flags.quiet) return
-        for (const status of links)
-          for (const finding of linkFindings(status, context.clock.now()))
-            context.stdout.write(`${linkedStack(status)}: ${sanitizeLine(finding)}\n`)
-      }),
-    )
+    .action(async (flags: ListFlags) => {
+      const { control } = await context.connect()
+      const links = (await control.listGitLinks({})).links.toSorted((a, b) =>
+        naturalCompare(linkedStack(a), linkedStack(b)),
+      )
+      const fields = [...columns(context.clock.now(), flags), ...DETAILS]
+      context.stdout.write(renderList(links, fields, flags))
+      if (flags.format !== undefined || flags.quiet) return
+      for (const status of links)
+        for (const finding of linkFindings(status, context.clock.now()))
+          context.stdout.write(`${linkedStack(status)}: ${sanitizeLine(finding)}\n`)
+    })
 }
 
 function columns(nowMs: number, { trunc }: ListFlags): readonly LinkField[] {

@@ -1,9 +1,7 @@
 import { Command, Option } from 'commander'
 import { GitState } from '../../../proto/index.ts'
-import { requireCommitSync } from '../../../services/git/sync-commit.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
-import { readLink, withGitApi } from '../../git/api.ts'
 import { AttemptPrinter } from '../../git/printer.ts'
 import { waitForAttempt } from '../../git/wait.ts'
 import { addRolloutWaitOptions } from '../../spec/options.ts'
@@ -42,11 +40,10 @@ export function command(context: CommandContext): Command {
         'end the build or image wait of a sync or push, and skip its commit',
       ).conflicts(['commit', 'force', 'ignoreMigrationErrors', 'checkpoint']),
     )
-    .action((stack: string, flags: SyncFlags) =>
-      flags.cancel
-        ? withGitApi(context, api => cancel(context, api, stack), '0.5')
-        : withGitApi(context, api => sync(context, api, stack, flags)),
-    )
+    .action(async (stack: string, flags: SyncFlags) => {
+      const api = await context.connect()
+      await (flags.cancel ? cancel(context, api, stack) : sync(context, api, stack, flags))
+    })
 }
 
 async function sync(
@@ -56,7 +53,6 @@ async function sync(
   flags: SyncFlags,
 ): Promise<void> {
   const { commit } = flags
-  if (commit !== undefined) requireCommitSync(await readLink(api, stack))
   const request = {
     stack,
     ...(commit !== undefined && { commit }),

@@ -1,11 +1,12 @@
 import { Command } from 'commander'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { shellQuote } from '../../../runtime/text.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { prepareHost } from '../../remote/prepare.ts'
 import { untilReady } from '../../remote/ready.ts'
-import { quoted, runRemoteScript, sshTo } from '../../remote/shell.ts'
+import { runRemoteScript, sshTo } from '../../remote/shell.ts'
 import { installSources, packageOption } from '../../remote/sources.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
@@ -54,7 +55,10 @@ export function command(context: CommandContext): Command {
       const before = await nodesOf(api)
       await prepareHost(context, host, await installSources(context, flags.package))
       const managers = tokens.managerAddresses
-      const checks = ['skein doctor', ...managers.map(address => `--manager ${quoted(address)}`)]
+      const checks = [
+        'skein doctor',
+        ...managers.map(address => `--manager ${shellQuote(address)}`),
+      ]
       await runRemoteScript(
         context,
         host,
@@ -63,9 +67,9 @@ export function command(context: CommandContext): Command {
       )
       const place = flags.advertiseAddr
       const where = [
-        ...(place === undefined ? [] : [`--advertise-addr ${quoted(place)}`]),
-        ...(flags.localAddr === undefined ? [] : [`--local-addr ${quoted(flags.localAddr)}`]),
-        ...managers.map(quoted),
+        ...(place === undefined ? [] : [`--advertise-addr ${shellQuote(place)}`]),
+        ...(flags.localAddr === undefined ? [] : [`--local-addr ${shellQuote(flags.localAddr)}`]),
+        ...managers.map(shellQuote),
       ]
       const token = flags.manager === true ? tokens.manager : tokens.worker
       const join = `skein swarm join --token-file - ${where.join(' ')}`

@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { JobResult, type JobRun, type Service, WaitReason } from '../../../proto/index.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { resultText } from '../../model/run-rows.ts'
@@ -9,7 +9,7 @@ import { timeoutOption } from '../../spec/options.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
 import { serviceWaits } from '../../../services/status/waits.ts'
 import { byId } from '../../../runtime/collections.ts'
-import { waitOf } from '../../../services/model/wait.ts'
+import { waitOf } from '../../../services/wait/wait.ts'
 
 /** `job run` starts a job and waits for it to finish. The command fails if the job fails. */
 export function command(context: CommandContext): Command {

@@ -7,7 +7,7 @@ import {
   doctorRows,
   type DoctorRow,
   type NetworkFinding,
-} from '../../../services/model/network-doctor.ts'
+} from '../../../services/net/doctor.ts'
 import { NodeNameLookup } from '../../model/lookup.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { renderObjects } from '../../output/object.ts'

@@ -2,7 +2,7 @@
 // repeated.
 import { Command } from 'commander'
 import { byId } from '../../../runtime/collections.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
 import { encryptionWait, isEncrypting } from '../../../services/net/encryption.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'

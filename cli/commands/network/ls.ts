@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { Network } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { requireValidValues, matchExact, parseFilters } from '../../filters.ts'
 import { shortId } from '../../model/lookup.ts'

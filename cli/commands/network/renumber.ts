@@ -1,10 +1,10 @@
 // `network update --subnet`. Both subnets carry traffic at every step, so the command can be
 // interrupted and repeated.
 import { type Network, type Service, WaitReason } from '../../../proto/index.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { desiredReplicas, isJob } from '../../../services/model/service.ts'
-import { isDesired, isStandalone, taskName } from '../../../services/model/task.ts'
-import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { desiredReplicas, isJob } from '../../../services/service/service.ts'
+import { isDesired, isStandalone, taskName } from '../../../services/task/task.ts'
+import { isPaused, isUpdating } from '../../../services/release/update.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
 import { canonicalCidr } from '../../../services/net/ranges.ts'
 import type { Api } from '../../connection.ts'
@@ -15,7 +15,7 @@ import { expiryExit, poll, waitLimitMs } from '../../wait/poll.ts'
 import { getNetwork } from '../get.ts'
 import { changeService } from '../service/change.ts'
 import { countdown, timeoutOf, type WaitFlags, waitForAll } from '../wait.ts'
-import { waitOf } from '../../../services/model/wait.ts'
+import { waitOf } from '../../../services/wait/wait.ts'
 import { WaitReporter } from '../../wait/reporter.ts'
 
 export interface RenumberFlags extends WaitFlags {

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { nodeObject } from '../../../services/docker/swarm/write-node.ts'
-import { brokenPaths } from '../../../services/model/broken-paths.ts'
+import { brokenPaths } from '../../../services/net/broken-paths.ts'
 import { prettyNode } from '../../output/pretty-node.ts'
 import { getNode } from '../get.ts'
 import { inspectCommand } from '../inspect.ts'

@@ -9,15 +9,15 @@ import {
   brokenPaths,
   pathsFrom,
   sortedNodeNames,
-} from '../../../services/model/broken-paths.ts'
-import { isReady } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+} from '../../../services/net/broken-paths.ts'
+import { isReady } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import {
   availabilityName,
   capitalize,
   nodeStateName,
   roleName,
-} from '../../../services/model/enum-names.ts'
+} from '../../../services/kinds/enum-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { requireValidValues, matchExact, matchPrefix, parseFilters } from '../../filters.ts'
 import { type ListField, renderList } from '../../output/list.ts'

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { namesText } from '../../../services/format/counted.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isAnonymousVolumeName, volumeTitle } from '../../../services/data/volume-title.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { printWarnings } from '../../stack/warnings.ts'
@@ -30,8 +31,10 @@ async function volumesOnlyOn({ control }: Api, id: string): Promise<readonly str
     control.listNodes({}),
   ])
   const others = new Set(nodes.map(node => node.id).filter(other => other !== id))
-  return volumes
+  const only = volumes
     .filter(({ copies }) => copies.some(({ nodeId }) => nodeId === id))
     .filter(({ copies }) => !copies.some(copy => others.has(copy.nodeId) && !copy.unclaimed))
-    .map(displayName)
+  const hasAnonymous = only.map(nameOf).some(isAnonymousVolumeName)
+  const services = hasAnonymous ? (await control.listServices({})).services : []
+  return only.map(volume => volumeTitle(volume, services))
 }

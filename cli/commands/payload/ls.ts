@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { Config, Secret } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { matchPrefix, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'

@@ -33,7 +33,10 @@ export function command(context: CommandContext): Command {
     )
     .option('--proxy-protocol-rm <cidr>', 'remove a PROXY protocol source (repeatable)', collect)
     .option('--idle-timeout <duration>', 'close connections that are idle this long (default: 10m)')
-    .option('--access-log <mode>', 'requests to record: all, errors or off (default: errors)')
+    .option(
+      '--access-log <mode>',
+      'requests to record: all, errors (also slow ones; the default) or off',
+    )
     .option(
       '--read-labels [on]',
       'derive routes from Traefik labels and VIRTUAL_HOST (true or false)',

@@ -17,7 +17,7 @@ export function command(context: CommandContext, kind: OwnerKind): Command {
     .option('--remove', 'unpin the revision')
     .action(async (name: string, text: string, flags: { readonly remove?: boolean }) => {
       const { control } = await context.connect()
-      const pin = { number: revisionNumber(text), pinned: flags.remove !== true }
+      const pin = { number: revisionNumber(text, kind, name), pinned: flags.remove !== true }
       if (kind === 'service') await control.pinRevision({ id: name, ...pin })
       else await control.pinStackRevision({ name, ...pin })
       context.stdout.write(`${name} ${pin.number}\n`)

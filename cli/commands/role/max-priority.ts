@@ -1,5 +1,5 @@
 import { Option } from 'commander'
-import { PRIORITY_MAX } from '../../../services/model/priority.ts'
+import { PRIORITY_MAX } from '../../../services/service/priority.ts'
 import { wholeNumber } from '../../flags/values.ts'
 
 export function maxPriorityOption(): Option {

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { AccessLogEntry, AccessLogMessage } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { hasCode, messageOf } from '../../../runtime/errors.ts'
+import { messageOf } from '../../../runtime/errors.ts'
 import { isInterruption, RESUME_MS } from '../../../services/logs/resume.ts'
 import { requestFilter } from '../../../services/routes/request-filter.ts'
 import type { AccessLogRequest } from '../../connection.ts'
@@ -18,6 +18,7 @@ const MAX_RESUMES = 60_000 / RESUME_MS
 
 interface RouteLogFlags extends ReportFlags {
   readonly status?: readonly string[]
+  readonly slow?: boolean
   readonly follow?: boolean
   readonly since?: string
   readonly until?: string
@@ -35,6 +36,7 @@ export function command(context: CommandContext): Command {
       'show only these statuses, such as 404 or 5xx (repeatable)',
       collect,
     )
+    .option('--slow', 'show only requests that took longer than a second')
     .option('-f, --follow', 'follow new requests')
     .option('--since <time>', 'show requests since a timestamp or a relative time (e.g. 5m)')
     .option('--until <time>', 'show requests until a timestamp or a relative time')
@@ -67,6 +69,7 @@ function requestOf(address: string, flags: RouteLogFlags, nowMs: number): Access
   return {
     address,
     statuses,
+    ...(flags.slow && { slow: true }),
     grep: flags.grep ?? '',
     follow: flags.follow ?? false,
     sinceMs: flags.since === undefined ? 0 : parseTime('--since', flags.since, nowMs),
@@ -92,10 +95,6 @@ async function* messages(
       }
       return
     } catch (error) {
-      if (hasCode(error, 'Unimplemented'))
-        throw new Failure('the managers run an earlier release, which records no requests', {
-          next: ['skein upgrade'],
-        })
       if (!resume || !isInterruption(error) || ++failures > MAX_RESUMES) throw error
       if (failures === 2) stderr.write(`Warning: ${messageOf(error)}; reconnecting\n`)
     }

@@ -1,10 +1,10 @@
 import { Command } from 'commander'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { randomName } from '../../../services/model/random-name.ts'
+import { randomName } from '../../../services/task/random-name.ts'
 import { createSpec } from '../../spec/create.ts'
 import { Flags } from '../../spec/flags.ts'
-import { addMessageOption, addServiceOptions, addWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addWaitOptions } from '../../spec/options.ts'
 import { fetchReferences } from '../../spec/references.ts'
 import { collect } from '../../filters.ts'
 import { readEnv } from '../env.ts'
@@ -14,6 +14,7 @@ import { withSecurityFiles } from '../security-files.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { checkNodes } from '../../wait/unapplied.ts'
 import { throwLast } from '../each.ts'
+import { addServiceOptions } from '../../spec/service-options.ts'
 
 /** `service create` prints the new service's ID, then waits for the service to converge. */
 export function command(context: CommandContext): Command {

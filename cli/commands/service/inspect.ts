@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { trueMountsOf } from '../../../services/model/bound-volume.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { trueMountsOf } from '../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { serviceObject } from '../../../services/docker/swarm/write-service.ts'
 import { prettyService } from '../../output/pretty-service.ts'

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { parseFilters } from '../../filters.ts'

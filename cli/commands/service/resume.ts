@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { isRollback } from '../../../services/model/update.ts'
+import { isRollback } from '../../../services/release/update.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { addRolloutWaitOptions } from '../../spec/options.ts'

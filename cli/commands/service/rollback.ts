@@ -21,7 +21,8 @@ export function command(context: CommandContext): Command {
     )
     .action(async (reference: string, flags: RollbackFlags) => {
       const { to, message } = flags
-      const revision = to === undefined ? {} : { revision: revisionNumber(to) }
+      const revision =
+        to === undefined ? {} : { revision: revisionNumber(to, 'service', reference) }
       const api = await context.connect()
       const service = await rollBack(context, api, reference, { ...revision, message })
       context.stdout.write(`${reference}\n`)

@@ -8,7 +8,7 @@ import { addWaitOptions } from '../../spec/options.ts'
 import { forEach } from '../each.ts'
 import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
-import { suspensionNotice } from '../../../services/model/autoscale-text.ts'
+import { suspensionNotice } from '../../../services/service/autoscale-text.ts'
 
 /** `service scale web=5 api=3` sets the replica counts of several services. */
 export function command(context: CommandContext): Command {

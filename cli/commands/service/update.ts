@@ -4,7 +4,7 @@ import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, noSettings, usage } from '../../failure.ts'
 import { Flags } from '../../spec/flags.ts'
-import { addMessageOption, addServiceOptions, addRolloutWaitOptions } from '../../spec/options.ts'
+import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { fetchReferences } from '../../spec/references.ts'
 import { updateSpec } from '../../spec/update.ts'
 import { readEnv } from '../env.ts'
@@ -14,6 +14,7 @@ import { waitForAll, type WaitFlags } from '../wait.ts'
 import { changeService } from './change.ts'
 import { checkNodes } from '../../wait/unapplied.ts'
 import { throwLast } from '../each.ts'
+import { addServiceOptions } from '../../spec/service-options.ts'
 
 /** Flags that do not change the service's spec. */
 const NOT_CHANGES = ['message', 'detach', 'quiet', 'timeout', 'waitWatch', 'rollback']

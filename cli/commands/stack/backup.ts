@@ -3,7 +3,7 @@ import {
   backupsOf,
   destinationName,
   normalDestination,
-} from '../../../services/model/backup-destinations.ts'
+} from '../../../services/backup/destinations.ts'
 import { addBackupOptions, type SettingsFlags, settingsOf } from '../../backup/options.ts'
 import { printWarnings } from '../../backup/settings.ts'
 import type { Api } from '../../connection.ts'
@@ -15,7 +15,7 @@ import { addWaitOptions } from '../../spec/options.ts'
 import { volumeBackup } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
-import { isStackRun, repositoryNameOf } from '../../../services/model/stack-backup.ts'
+import { isStackRun, repositoryNameOf } from '../../../services/backup/stack-backup.ts'
 
 interface BackupFlags extends SettingsFlags, WaitFlags {
   readonly exclude?: readonly string[]

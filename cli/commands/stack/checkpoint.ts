@@ -7,7 +7,7 @@ import {
   DELETES_SET_ASIDE,
   uncoveredText,
 } from '../../../services/format/checkpoint.ts'
-import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../services/data/checkpoint.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { unlessMissing } from '../../failure.ts'
@@ -15,7 +15,6 @@ import { confirm } from '../../output/confirm.ts'
 import { linesText } from '../../output/table.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { awaitCheckpoint, takenText } from '../../stack/checkpoint.ts'
-import { explainUnsupported } from '../../stack/checkpoint-support.ts'
 import type { WaitFlags } from '../wait.ts'
 
 interface CheckpointFlags extends WaitFlags {
@@ -32,11 +31,8 @@ export function command(context: CommandContext): Command {
     .option('-y, --yes', 'with --remove: do not prompt before deleting set-aside data')
     .action(async (name: string, flags: CheckpointFlags) => {
       const api = await context.connect()
-      const done =
-        flags.remove === undefined
-          ? take(context, api, name, flags)
-          : remove(context, api, { name, id: flags.remove }, flags)
-      await done.catch(explainUnsupported)
+      if (flags.remove === undefined) await take(context, api, name, flags)
+      else await remove(context, api, { name, id: flags.remove }, flags)
     })
 }
 

@@ -1,17 +1,18 @@
 import { Command } from 'commander'
 import { type Checkpoint, type ListCheckpointsResponse, v1 } from '../../../proto/index.ts'
+import { sanitizeLine } from '../../../runtime/text.ts'
 import {
   CHECKPOINT_CAUSES,
   checkpointState,
   coveredText,
   sizeText,
 } from '../../../services/format/checkpoint.ts'
-import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../services/data/checkpoint.ts'
 import type { CommandContext } from '../../context.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { timeReport } from '../../output/report.ts'
-import { explainUnsupported } from '../../stack/checkpoint-support.ts'
+import { linesText } from '../../output/table.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
 
 export function command(context: CommandContext): Command {
@@ -20,9 +21,11 @@ export function command(context: CommandContext): Command {
     .argument('<stack>')
     .action(async (name: string, flags: ListFlags) => {
       const api = await context.connect()
-      const list = await api.control.listCheckpoints({ name }).catch(explainUnsupported)
+      const list = await api.control.listCheckpoints({ name })
       const fields = checkpointFields(list, context.clock.now(), flags)
       context.stdout.write(renderList(list.checkpoints.toReversed(), fields, flags))
+      if (flags.format === undefined && !flags.quiet)
+        context.stderr.write(linesText(list.checkpoints.flatMap(cancellationNotes)))
     })
 }
 
@@ -51,7 +54,20 @@ function checkpointFields(
     { name: 'Data', hidden: trunc, value: ({ data }) => coveredText(data) },
     {
       name: 'Problem',
-      value: ({ id, restore, error }) => restore?.problem || obstacles[id] || error,
+      value: each => each.restore?.problem || obstacles[each.id] || currentError(each),
     },
+  ]
+}
+
+/** The error of a cancelled rollback stays in the record, although its cause may be gone. */
+function currentError({ state, restore, error }: Checkpoint): string {
+  const isReverting = restore?.phase === v1.CheckpointRestore.Phase.REVERTING
+  return state === v1.Checkpoint.State.FAILED || isReverting ? error : ''
+}
+
+function cancellationNotes({ id, state, restore, error }: Checkpoint): readonly string[] {
+  if (state !== v1.Checkpoint.State.READY || restore || error === '') return []
+  return [
+    `The last rollback to ${shortCheckpointId(id)} did not finish, and changed no data. The reason at that time: ${sanitizeLine(error)}`,
   ]
 }

@@ -6,8 +6,8 @@ import {
   RESOLVE_IMAGE_MODES,
 } from '../../../services/compose/deploy/plan.ts'
 import { planQueries } from '../../../services/compose/deploy/queries.ts'
-import { projectContext } from '../../attempt/context.ts'
-import { requireVariables } from '../../attempt/variables.ts'
+import { projectContext } from '../../git-deploy/context.ts'
+import { requireVariables } from '../../git-deploy/variables.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
 import { collect } from '../../filters.ts'
@@ -22,7 +22,12 @@ import { fileListing, overrideWarnings } from '../../stack/file-notes.ts'
 import { type LocalFlags, localProject } from '../../stack/local-project.ts'
 import { UnappliedFailure } from '../../wait/unapplied.ts'
 import { type SkippedFiles, withChangedFiles } from '../../stack/seed/report.ts'
-import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
+import {
+  type ApplyFlags,
+  releaseContext,
+  showDeploy,
+  verboseOption,
+} from '../../stack/show-deploy.ts'
 import { printWarnings } from '../../stack/warnings.ts'
 import { addReadOptions } from './options.ts'
 
@@ -31,6 +36,7 @@ export interface DeployFlags extends ApplyFlags, ReadFlags, LocalFlags {
   readonly force?: boolean
   readonly atomic?: boolean
   readonly checkpoint?: boolean
+  readonly imagesFrom?: string
   readonly resolveImage?: string
   readonly renewAnonVolumes?: boolean
   readonly ignoreMigrationErrors?: boolean
@@ -59,12 +65,18 @@ export function addDeployOptions(command: Command): Command {
     .option('--dry-run', 'show the planned changes without applying them')
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .addOption(failOnOption())
+    .addOption(verboseOption())
     .option('--all-warnings', 'also show the warnings that the last deploy had too')
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
     .option(
       '--build',
-      'build the images of all services with a build section (default: only missing images)',
+      'build the images of all services with a build section (default: those that are missing, or whose inputs have changed)',
+    )
+    .option('--no-build', 'keep the current images, even if their inputs have changed')
+    .option(
+      '--pull',
+      "build the stack's own images again, on the newest versions of their base images",
     )
     .option(
       '--sync <path>',
@@ -72,10 +84,14 @@ export function addDeployOptions(command: Command): Command {
       collect,
     )
     .option('--push', 'push the built images to their registries')
+    .option(
+      '--images-from <stack>',
+      "promote images: run exactly those that the other stack's services of the same name run, except for databases",
+    )
     .option('--prune', 'remove objects of the stack that the Compose file and active profiles omit')
     .option(
       '--force',
-      'deploy even if a database would start without its data, data would get a second writer, or a value is ciphertext',
+      'deploy even if a database would start without its data, data would get a second writer, a value is ciphertext, or the promoted images have other build arguments or an unsuccessful revision',
     )
     .option(
       '--atomic',
@@ -111,18 +127,21 @@ export function addDeployOptions(command: Command): Command {
  * directory.
  */
 export async function deploy(
-  context: CommandContext,
+  given: CommandContext,
   paths: readonly string[],
   name: string | undefined,
   flags: DeployFlags,
 ): Promise<void> {
   if (flags.exitCode === true && !flags.dryRun) throw usage('--exit-code requires --dry-run')
+  if (flags.imagesFrom !== undefined && (flags.resolveImage ?? 'never') !== 'never')
+    throw usage(`--images-from cannot be used with --resolve-image ${flags.resolveImage}`)
   requirePlanForFormat(flags)
+  const context = releaseContext(given, flags)
   const files = await composeFiles(projectContext(context), paths, flags)
   const project = readProject(files, name)
   const notes = flags.format === undefined ? context.stdout : context.stderr
   notes.write(fileListing(context, project, paths))
-  if (context.attempt) requireVariables(project.stack.unsetVariables)
+  if (context.attempt) requireVariables(project.stack.name, project.stack.unsetVariables)
   for (const { source } of project.stack.hostPaths) context.attempt?.files.requireTree(source)
   const api = await context.connect()
   const changed: string[] = []
@@ -165,7 +184,7 @@ export async function deploy(
       stack,
       response,
       { ...flags, dryRun },
-      { advisesIgnoring: !flags.ignoreMigrationErrors, skipped },
+      { advisesIgnoring: !flags.ignoreMigrationErrors, skipped, builtImages: plan.work?.images },
     )
   } catch (error) {
     if (error instanceof UnappliedFailure) throw error
@@ -186,6 +205,7 @@ function deployOptions({
   checkpoint,
   renewAnonVolumes,
   ignoreMigrationErrors,
+  imagesFrom,
   resolveImage,
   failOn,
 }: DeployFlags): DeployOptions {
@@ -198,6 +218,7 @@ function deployOptions({
     ...(force === true && { force }),
     ...(renewAnonVolumes === true && { renewAnonymousVolumes: true }),
     ...(ignoreMigrationErrors === true && { ignoreMigrationErrors }),
+    ...(imagesFrom !== undefined && { imagesFrom }),
     ...(resolveImage !== undefined && {
       resolveImage:
         RESOLVE_IMAGE_MODES[choice('--resolve-image', resolveImage, RESOLVE_IMAGE_MODES)],

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { StackSummary } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { type ListField, renderList } from '../../output/list.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
@@ -14,10 +14,10 @@ const FIELDS: readonly ListField<StackSummary>[] = [
   { name: 'Configs', value: row => String(row.configs), hidden: true },
   {
     name: 'State',
-    value: ({ stack, stopped }) =>
-      stack?.removing ? 'removing' : stopped ? 'stopped' : 'deployed',
+    value: stateOf,
     hidden: true,
   },
+  { name: 'CopyOf', value: ({ stack }) => stack?.clone?.source ?? '', hidden: true },
 ]
 
 /** `stack ls` lists the stacks, sorted by name. */
@@ -28,13 +28,20 @@ export function command(context: CommandContext): Command {
       const api = await context.connect()
       const { stacks } = await api.control.listStacks({})
       const rows = stacks.toSorted((a, b) => naturalCompare(stackName(a), stackName(b)))
-      // The table has Docker's columns, unless it would hide that a stack is stopped.
-      const showsState = rows.some(row => row.stopped)
+      // The table has Docker's columns, unless it would hide that a stack is stopped or sealed.
+      const showsState = rows.some(row => row.stopped || row.stack?.clone)
       const fields = FIELDS.map(field =>
         field.name === 'State' ? { ...field, hidden: !showsState } : field,
       )
       context.stdout.write(renderList(rows, fields, flags))
     })
+}
+
+function stateOf({ stack, stopped }: StackSummary): string {
+  const state = stack?.removing ? 'removing' : stopped ? 'stopped' : 'deployed'
+  if (!stack?.clone) return state
+  if (stack.clone.preparation) return 'sealed, copying'
+  return state === 'deployed' ? 'sealed' : `sealed, ${state}`
 }
 
 export function stackName({ stack }: StackSummary): string {

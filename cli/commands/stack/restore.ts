@@ -17,9 +17,11 @@ import { startedTasks } from '../../volume/started-tasks.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
-import { stackRestoreCommand } from '../../../services/model/restore-command.ts'
+import { stackRestoreCommand } from '../../../services/backup/restore-command.ts'
+import { requirePlannedSource } from '../../../services/backup/restore-source.ts'
 
 interface RestoreFlags extends StackSourceFlags, WaitFlags {
+  readonly into?: string
   readonly snapshot?: string
   readonly at?: string
   readonly force?: boolean
@@ -34,6 +36,7 @@ export function command(context: CommandContext): Command {
   const restore = new Command('restore')
     .description("Replace all of a stack's data with one backup; if any volume fails, none changes")
     .argument('<stack>')
+    .option('--into <stack>', 'replace the data of this other stack, which keeps its configuration')
     .option('--snapshot <id>', 'ID of the backup to restore (default: the latest)')
     .option(
       '--at <time>',
@@ -54,39 +57,38 @@ export function command(context: CommandContext): Command {
       if (flags.at !== undefined && flags.snapshot !== undefined)
         throw usage('use only one of --at and --snapshot')
       if (flags.cancel && flags.dryRun) throw usage('use only one of --cancel and --dry-run')
+      // An unset shell variable must not select the wrong stack.
+      if (flags.into !== undefined && (flags.into === '' || name === ''))
+        throw usage('--into requires the names of both stacks')
       const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
       const api = await context.connect()
       if (flags.cancel !== true) return restoreStack(context, api, name, { ...flags, atMs })
-      await cancelRestore(api, name)
-      context.stdout.write(`${name}\n`)
+      await cancelRestore(api, flags.into ?? name)
+      context.stdout.write(`${flags.into ?? name}\n`)
     })
 }
 
 async function restoreStack(
   context: CommandContext,
   api: Api,
-  name: string,
+  backedUp: string,
   flags: RestoreFlags & { readonly atMs: number | undefined },
 ): Promise<void> {
-  const { atMs, force = false, discardReplaced: discard = false } = flags
-  const source = sourceOf(name, flags)
-  const commandFor = (id: string): string => stackRestoreCommand({ ...source, force, discard }, id)
+  const { atMs, into, force = false, discardReplaced: discard = false } = flags
+  const [name, source] = [into ?? backedUp, sourceOf(backedUp, flags)]
+  const request = { ...source, name, ...(into && { source: backedUp }), force, discard }
+  const commandFor = (id: string): string => stackRestoreCommand(request, id)
   const snapshot =
     atMs === undefined
       ? (flags.snapshot ?? '')
       : backupAt(
-          `stack ${name}`,
+          `stack ${backedUp}`,
           (await api.control.listStackBackups(source)).backups,
           atMs,
           commandFor,
         ).id
-  const preview = await api.control.restoreStack({
-    ...source,
-    snapshot,
-    force,
-    discard,
-    dryRun: true,
-  })
+  const preview = await api.control.restoreStack({ ...request, snapshot, dryRun: true })
+  requirePlannedSource(request.source, preview)
   const { plan, backup } = preview
   if (!plan || !backup) throw new Failure(`the leader returned no plan for stack ${name}`)
   context.stdout.write(summaryText(backupRestoreSummary(name, preview, plan, context.clock.now())))
@@ -95,10 +97,8 @@ async function restoreStack(
   if (!flags.yes) await confirm(context, commandFor(backup.id))
   // A newer backup may have been made since the plan was shown.
   const begun = await api.control.restoreStack({
-    ...source,
+    ...request,
     snapshot: backup.id,
-    force,
-    discard,
     ...confirmedPlan(preview, flags),
   })
   printWarnings(

@@ -2,23 +2,23 @@ import { Command } from 'commander'
 import { type StackSummary, type Wait, WaitReason } from '../../../proto/index.ts'
 import { byId } from '../../../runtime/collections.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
-import { occupyingTasks } from '../../../services/model/drain.ts'
-import { referenceTo } from '../../../services/model/node.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
+import { occupyingTasks } from '../../../services/node/drain.ts'
+import { referenceTo } from '../../../services/node/node.ts'
 import { isUnreachable } from '../../../services/status/replicas.ts'
 import { namesText, pluralize } from '../../../services/format/counted.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { printWarnings } from '../../stack/warnings.ts'
 import { Exit, Failure, unlessMissing } from '../../failure.ts'
 import { addWaitOptions } from '../../spec/options.ts'
-import { poll, type Polling } from '../../wait/poll.ts'
+import { poll, type Polling, waitLimitMs } from '../../wait/poll.ts'
 import { forEach } from '../each.ts'
 import { countdown, timeoutOf, type WaitFlags, waitUntilAllGone } from '../wait.ts'
 import { stackName } from './ls.ts'
-import { waitOf } from '../../../services/model/wait.ts'
+import { waitOf } from '../../../services/wait/wait.ts'
 import { WaitReporter } from '../../wait/reporter.ts'
 
 /**
@@ -29,11 +29,13 @@ const POLL_MS = 200
 
 /**
  * `stack rm` removes stacks and waits until their tasks have stopped and their objects are deleted.
- * Volumes are not removed.
+ * Volumes are not removed, except for those of a sealed copy.
  */
 export function command(context: CommandContext): Command {
   return addWaitOptions(new Command('rm'))
-    .description('Remove one or more stacks (their volumes and checkpoints are kept)')
+    .description(
+      'Remove one or more stacks (their volumes and checkpoints are kept, unless the stack is a sealed copy)',
+    )
     .argument('<stack...>')
     .option('--wait', 'wait until the stack is fully removed (default)')
     .action(async (names: readonly string[], flags: WaitFlags) => {
@@ -61,27 +63,33 @@ async function removeStack(
     ['config', configs],
     ['network', networks],
   ]
-  for (const [kind, names] of parts)
+  const report = (kind: string, names: readonly string[]): void => {
     for (const part of names) context.stdout.write(`Removing ${kind} ${part}\n`)
+  }
+  for (const [kind, names] of parts) report(kind, names)
   for (const secret of removed.keptSecrets)
     context.stderr.write(`Keeping secret ${secret} because backups depend on it\n`)
   printWarnings(context, removed.warnings)
-  if (flags.detach === true) return undefined
   const left = countdown(context, flags)
-  await waitUntilAllGone(context, api, services, flags)
-  await untilForgotten(context, api, name, left())
+  if (flags.detach !== true) await waitUntilAllGone(context, api, services, flags)
+  // A node deletes the volumes only after its tasks have stopped.
+  report('volume', removed.volumes)
+  if (flags.detach === true) return undefined
+  await untilForgotten(context, api, name, left(), removed.volumes.length > 0)
   return undefined
 }
 
 /**
  * Waits until the stack object itself is deleted, which happens after its networks, secrets and
  * configs are gone.
+ * @param deletesData whether the nodes have to delete volumes too, which may take long
  */
 async function untilForgotten(
   context: CommandContext,
   api: Api,
   name: string,
   flags: WaitFlags,
+  deletesData: boolean,
 ): Promise<void> {
   let left: StackSummary | undefined
   let lost: readonly string[] | undefined
@@ -93,7 +101,7 @@ async function untilForgotten(
     })
   const polling: Polling = {
     periodMs: POLL_MS,
-    timeoutMs: timeoutOf(flags) ?? FREE_MS,
+    timeoutMs: deletesData ? waitLimitMs(context, timeoutOf(flags)) : (timeoutOf(flags) ?? FREE_MS),
     timedOut: () =>
       new Failure(
         `timed out removing stack ${name}: ${left ? remains(left) : 'its objects may'} still exist`,
@@ -138,6 +146,9 @@ function lostNodeRemedy(node: string): string {
   return `start ${node}, and the removal finishes automatically; if it is gone for good, demote it if it is a manager, and run: skein node rm ${shellQuote(node)}`
 }
 
-function remains({ networks, secrets, configs }: StackSummary): string {
+function remains({ stack, networks, secrets, configs }: StackSummary): string {
+  const problem = stack?.clone?.problem
+  if (stack?.clone && (problem || networks + secrets + configs === 0))
+    return `its volumes${problem ? ` (${problem})` : ''}`
   return `${pluralize(networks, 'network')}, ${pluralize(secrets, 'secret')} and ${pluralize(configs, 'config')}`
 }

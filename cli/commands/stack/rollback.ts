@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { rollbackTarget } from '../../../services/model/deploy-outcome.ts'
+import { rollbackTarget } from '../../../services/release/deploy-outcome.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
@@ -11,7 +11,12 @@ import { showValuesOption } from '../../output/values.ts'
 import { addMessageOption, addRolloutWaitOptions } from '../../spec/options.ts'
 import { cancelDataRollback, rollBackWithData } from '../../stack/data-rollback.ts'
 import { applyUnlessMarked, failOnOption, fatalMarks } from '../../stack/fail-on.ts'
-import { type ApplyFlags, showDeploy } from '../../stack/show-deploy.ts'
+import {
+  type ApplyFlags,
+  releaseContext,
+  showDeploy,
+  verboseOption,
+} from '../../stack/show-deploy.ts'
 
 interface RollbackFlags extends ApplyFlags {
   readonly to?: string
@@ -23,7 +28,7 @@ interface RollbackFlags extends ApplyFlags {
 }
 
 /** `stack rollback` redeploys an earlier revision of a stack, and can restore its data too. */
-export function command(context: CommandContext): Command {
+export function command(given: CommandContext): Command {
   return addMessageOption(addRolloutWaitOptions(new Command('rollback')))
     .description('Roll back a stack to an earlier revision, with or without its data')
     .argument('<stack>')
@@ -49,17 +54,19 @@ export function command(context: CommandContext): Command {
     .option('--exit-code', 'with --dry-run: exit with code 2 if there are changes')
     .option('--force', 'roll back even if an exclusive volume would get a second writer')
     .addOption(failOnOption())
+    .addOption(verboseOption())
     .addOption(formatOption('--dry-run'))
     .addOption(showValuesOption())
     .action(async (name: string, flags: RollbackFlags) => {
       requirePlanForFormat(flags)
+      const context = releaseContext(given, flags)
       const fatal = fatalMarks(flags)
       if (flags.checkpoint === '') throw usage('--checkpoint requires the ID of a checkpoint')
       const api = await context.connect()
       if (flags.cancel) return cancelDataRollback(context, api, name, flags)
       const request = make(v1.RollBackStackRequest, {
         name,
-        revision: flags.to === undefined ? 0 : revisionNumber(flags.to),
+        revision: flags.to === undefined ? 0 : revisionNumber(flags.to, 'stack', name),
         ...fatal,
         ...(flags.force && { force: true }),
         ...(flags.checkpoint && { checkpointId: flags.checkpoint }),

@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { rootDigest } from '../../../proto/join-token.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Exit, Failure, usage } from '../../failure.ts'
@@ -21,7 +21,7 @@ import { changeCluster } from './change.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { poll, type Polling } from '../../wait/poll.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
-import { waitCause, waitOf } from '../../../services/model/wait.ts'
+import { waitCause, waitOf } from '../../../services/wait/wait.ts'
 import { WaitReporter } from '../../wait/reporter.ts'
 
 const POLL_MS = 200

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { LocalInfoResponse } from '../../../proto/index.ts'
 import type { CommandContext } from '../../context.ts'
-import { roleName } from '../../../services/model/enum-names.ts'
+import { roleName } from '../../../services/kinds/enum-names.ts'
 import { renderObject } from '../../output/object.ts'
 import { formatOption } from '../../output/report.ts'
 

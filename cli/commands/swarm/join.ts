@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { NodeRole } from '../../../proto/index.ts'
 import { withPort } from '../../../runtime/address.ts'
 import { hasCode } from '../../../runtime/errors.ts'
+import { decodeFile } from '../../../services/format/text-file.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
 import { type PlaceFlags, SKIP_CHECKS, placeOf, withPlace } from '../../flags/place.ts'
@@ -89,8 +90,5 @@ async function tokenOf(
       'to get the token, run on a manager: skein swarm join-token worker',
     )
   if (tokenFile === undefined) return token ?? ''
-  return Buffer.from(await context.readFile(tokenFile))
-    .toString('utf8')
-    .replace(/^\ufeff/, '')
-    .trim()
+  return decodeFile(await context.readFile(tokenFile)).trim()
 }

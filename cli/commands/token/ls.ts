@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import type { Credential } from '../../../proto/index.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { ago } from '../../output/ago.ts'
 import { type ListField, renderList } from '../../output/list.ts'

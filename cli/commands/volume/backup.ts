@@ -3,7 +3,7 @@ import { addBackupOptions, type SettingsFlags, settingsOf } from '../../backup/o
 import { printWarnings } from '../../backup/settings.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { volumeBackup } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'

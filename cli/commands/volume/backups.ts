@@ -4,8 +4,8 @@ import { snapshotList } from '../../backup/snapshot-list.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { addListOptions, type ListFlags } from '../list-options.ts'
-import { backupsByInterval, destinationName } from '../../../services/model/backup-destinations.ts'
-import { findByIdOrName } from '../../../services/model/object-names.ts'
+import { backupsByInterval, destinationName } from '../../../services/backup/destinations.ts'
+import { findByIdOrName } from '../../../services/kinds/object-names.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
 
 interface BackupsFlags extends ListFlags {

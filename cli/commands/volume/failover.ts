@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { describeLoss } from '../../../services/model/volume-policy.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { describeLoss } from '../../../services/backup/volume-policy.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import type { CommandContext } from '../../context.ts'
 import { usage } from '../../failure.ts'
@@ -9,6 +9,7 @@ import { NodeNameLookup } from '../../model/lookup.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { cancelRestore } from '../../volume/cancel-restore.ts'
+import { trackCompanions } from '../../volume/companions.ts'
 import { volumeMove } from '../../volume/operations.ts'
 import { waitForOperation } from '../../wait/operation.ts'
 import { timeoutOf, type WaitFlags } from '../wait.ts'
@@ -92,6 +93,7 @@ async function setPolicy(context: CommandContext, id: string, flags: FailoverFla
 async function failOver(context: CommandContext, id: string, flags: FailoverFlags): Promise<void> {
   const api = await context.connect()
   const { to: toNode = '', force = false } = flags
+  const companionLines = await trackCompanions(api)
   const { volume } = await api.control.failoverVolume({ id, toNode, force })
   if (flags.detach === true || !volume?.lastFailover) {
     context.stdout.write(`${id}\n`)
@@ -108,4 +110,5 @@ async function failOver(context: CommandContext, id: string, flags: FailoverFlag
   )
   const node = names.of(volume.move?.toNodeId ?? '')
   context.stdout.write(`${id} is now on ${node}: ${describeLoss(volume.lastFailover)}\n`)
+  for (const line of await companionLines(volume.id)) context.stderr.write(`${line}\n`)
 }

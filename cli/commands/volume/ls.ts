@@ -1,9 +1,9 @@
 import { Command } from 'commander'
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
 import { humanSize } from '../../../services/format/size.ts'
-import { backupsOf, destinationName } from '../../../services/model/backup-destinations.ts'
-import { describeFailoverProblem, failoverState } from '../../../services/model/failover-state.ts'
-import { isSetAsideVolume, SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { backupsOf, destinationName } from '../../../services/backup/destinations.ts'
+import { describeFailoverProblem, failoverState } from '../../../services/backup/failover-state.ts'
+import { isSetAsideVolume, setAsideFrom } from '../../../services/data/set-aside.ts'
 import type { CommandContext } from '../../context.ts'
 import { matchExact, parseFilters } from '../../filters.ts'
 import { ago } from '../../output/ago.ts'
@@ -56,7 +56,7 @@ export function command(context: CommandContext): Command {
 
 function originText({ spec, directory }: Volume): string {
   if (directory?.backupOnly) return `(host path ${directory.path})`
-  const original = spec?.annotations?.labels[SET_ASIDE_LABEL]
+  const original = setAsideFrom({ spec })
   return original === undefined ? '' : `(set aside from ${original})`
 }
 

@@ -5,6 +5,7 @@ import { NodeNameLookup } from '../../model/lookup.ts'
 import { withDisplay } from '../../output/progress.ts'
 import { addWaitOptions } from '../../spec/options.ts'
 import { waitAfterMove } from '../../volume/after-move.ts'
+import { trackCompanions } from '../../volume/companions.ts'
 import { volumeMove } from '../../volume/operations.ts'
 import { DRY_RUN_HELP, printVolumePlan } from '../../volume/plan.ts'
 import { waitForOperation } from '../../wait/operation.ts'
@@ -57,6 +58,7 @@ export function command(context: CommandContext): Command {
       const request = { id, toNode, fromNode, keepSource, ...(flags.force && { force: true }) }
       if (flags.dryRun)
         return printVolumePlan(context, api, await api.control.planVolumeMove(request))
+      const companionLines = await trackCompanions(api)
       const { volume, warnings } = await api.control.moveVolume(request)
       for (const warning of warnings) context.stderr.write(`Warning: ${warning}\n`)
       if (flags.detach === true || !volume) {
@@ -69,8 +71,9 @@ export function command(context: CommandContext): Command {
       const text = await withDisplay(context, flags, async display => {
         const move = volumeMove(api, volume, names)
         const summary = await waitForOperation(context, move, { display, timeoutMs })
+        const others = await companionLines(volume.id)
         await waitAfterMove(context, api, display, { name: move.name, ids }, left)
-        return summary
+        return [summary, ...others].join('\n')
       })
       context.stdout.write(`${text}\n`)
     })

@@ -1,7 +1,8 @@
 import { Command } from 'commander'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure, usage } from '../../failure.ts'
+import { trackCompanions } from '../../volume/companions.ts'
 import { volumeReplacement, volumeRestore } from '../../volume/operations.ts'
 import { DRY_RUN_HELP, printVolumePlan } from '../../volume/plan.ts'
 import { waitForOperation } from '../../wait/operation.ts'
@@ -9,7 +10,7 @@ import { backupAt, restoreTime } from '../../volume/backup-at.ts'
 import { startedTasks } from '../../volume/started-tasks.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
 import { timestamp } from '../../../services/docker/json.ts'
-import { hasMixedData } from '../../../services/model/backup-data.ts'
+import { hasMixedData } from '../../../services/backup/data-identity.ts'
 import { timeoutOption } from '../../spec/options.ts'
 import { countdown, timeoutOf, type WaitFlags } from '../wait.ts'
 import { cancelRestore } from '../../volume/cancel-restore.ts'
@@ -17,7 +18,7 @@ import { copyAdvice } from '../../volume/copy-advice.ts'
 import { discardOption } from '../../volume/discard-option.ts'
 import { restoreFailure } from '../../volume/restore-failure.ts'
 import { getVolume } from '../get.ts'
-import { volumeRestoreCommand } from '../../../services/model/restore-command.ts'
+import { volumeRestoreCommand } from '../../../services/backup/restore-command.ts'
 
 interface RestoreFlags extends WaitFlags {
   readonly as?: string
@@ -91,11 +92,12 @@ export function command(context: CommandContext): Command {
         throw usage('use only one of --at and --snapshot')
       const atMs = flags.at === undefined ? undefined : restoreTime(flags.at, context.clock.now())
       const api = await context.connect()
-      // Release 0.4 would create a target that does not exist.
-      const target = flags.into && (await getVolume(api, flags.into, { askEngines: false }))
-      const destination = target
-        ? { name: nameOf(target), replace: true }
-        : { name: flags.as ?? '' }
+      // The managers resolve SERVICE.SLOT:PATH, because an anonymous volume may have no record.
+      const isSlot = flags.setAside && flags.into?.includes(':')
+      const target =
+        flags.into &&
+        (isSlot ? flags.into : nameOf(await getVolume(api, flags.into, { askEngines: false })))
+      const destination = target ? { name: target, replace: true } : { name: flags.as ?? '' }
       const { setAside = false, discardReplaced: discard = false } = flags
       const source = { id, snapshot, repository, secret, setAside }
       const request = { ...source, ...destination, node, stack, force, discard }
@@ -117,6 +119,7 @@ export function command(context: CommandContext): Command {
           api,
           await api.control.planVolumeRestore(request).catch(explain),
         )
+      const companionLines = await trackCompanions(api)
       const { volume, warnings } = await api.control.restoreVolume(request).catch(explain)
       if (!volume) return
       const report = (lines: readonly string[]): void => {
@@ -128,10 +131,11 @@ export function command(context: CommandContext): Command {
         const options = { timeoutMs: timeoutOf(flags) }
         if (volume.move?.fromNodeId === '')
           await waitForOperation(context, volumeRestore(api, volume), options)
-        else
-          report(
-            await waitForOperation(context, volumeReplacement(api, volume), options).catch(explain),
-          )
+        else {
+          const replacement = volumeReplacement(api, volume)
+          const result = await waitForOperation(context, replacement, options).catch(explain)
+          report([...new Set([...result, ...(await companionLines(volume.id))])])
+        }
         const timeoutMs = waitLimitMs(context, timeoutOf(left()))
         const ids = [volume.id, ...(volume.move?.together ?? [])]
         const tasks = startedTasks(context, api, nameOf(volume), ids)

@@ -8,7 +8,7 @@ import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import type { FileOwner } from '../../../runtime/private-files.ts'
 import { type TreeEntryKind, readOnlyOwner } from '../../../services/compose/objects/file-owners.ts'
 import type { FileTree } from '../../../services/compose/objects/file-tree.ts'
-import { BUNDLE_LIMITS, type Bundle } from '../../../services/model/bundle.ts'
+import { BUNDLE_LIMITS, type Bundle } from '../../../services/project/bundle.ts'
 import { Failure } from '../../failure.ts'
 
 const BLOCK_BYTES = 512

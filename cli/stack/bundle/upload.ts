@@ -1,11 +1,11 @@
 import { type PutBundleResponse, WaitReason } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { hasCode } from '../../../runtime/errors.ts'
-import type { Bundle } from '../../../services/model/bundle.ts'
+import type { Bundle } from '../../../services/project/bundle.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
-import { waitOf } from '../../../services/model/wait.ts'
+import { waitOf } from '../../../services/wait/wait.ts'
 import type { WaitReporter } from '../../wait/reporter.ts'
 
 /** A request is sent once it reaches either limit. A node syncs each chunk to its disk. */

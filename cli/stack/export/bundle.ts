@@ -3,8 +3,8 @@ import { Readable } from 'node:stream'
 import tar from 'tar-stream'
 import { StatusError } from '../../../runtime/errors.ts'
 import { decodeRecords } from '../../../runtime/records.ts'
-import { chunkHashes } from '../../../services/model/bundle-transfer.ts'
-import { BUNDLE_LIMITS, bundleHash } from '../../../services/model/bundle.ts'
+import { chunkHashes } from '../../../services/project/bundle-transfer.ts'
+import { BUNDLE_LIMITS, bundleHash } from '../../../services/project/bundle.ts'
 import type { ProjectDirectory } from './directory.ts'
 
 /** @param records the bundle as a node exports it */

@@ -6,7 +6,7 @@ import {
   HIDDEN_VARIABLE,
   type StandaloneProject,
 } from '../../../services/compose/standalone/project.ts'
-import { referenceTo } from '../../../services/model/node.ts'
+import { referenceTo } from '../../../services/node/node.ts'
 import { table } from '../../output/table.ts'
 import type { MissingContent } from './write.ts'
 

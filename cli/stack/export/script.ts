@@ -4,7 +4,7 @@ import { withProgramCheck } from '../../../runtime/shell-script.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import type { StandaloneProject } from '../../../services/compose/standalone/project.ts'
-import { NETWORK_ID_LABEL } from '../../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../../services/net/label.ts'
 import type { MissingContent } from './write.ts'
 
 export function prepareScript(

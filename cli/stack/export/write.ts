@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { StandaloneProject } from '../../../services/compose/standalone/project.ts'
-import { BUNDLES_ROUTE, bundleKey } from '../../../services/model/bundle-transfer.ts'
+import { BUNDLES_ROUTE, bundleKey } from '../../../services/project/bundle-transfer.ts'
 import type { Api } from '../../connection.ts'
 import { unpackProjectFiles } from './bundle.ts'
 import type { ProjectDirectory } from './directory.ts'

@@ -6,7 +6,7 @@ import {
   parentKey,
   pathKey,
   withExecutableBit,
-} from '../../../services/model/seed.ts'
+} from '../../../services/project/seed.ts'
 import { Failure } from '../../failure.ts'
 import type { SourceFiles, WalkOptions } from './walk.ts'
 import {
@@ -232,7 +232,7 @@ class ChangeFinder {
 }
 
 /** Returns the key, followed by the keys of the directories above it. */
-export function lineage(key: string): readonly string[] {
+function lineage(key: string): readonly string[] {
   return key === '' ? [''] : [key, ...lineage(parentKey(key))]
 }
 

@@ -1,6 +1,6 @@
 import { hasCode } from '../../../runtime/errors.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { SeedState } from '../../../services/model/seed.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { SeedState } from '../../../services/project/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { findChanges } from './changes.ts'

@@ -1,7 +1,7 @@
 // `git pull` changes nothing if one file conflicts. A deploy does the same, because the files may
 // only be valid together, like those of a database that was committed by mistake.
 import { SeedAction, SeedMode } from '../../../proto/index.ts'
-import { SeedKind, pathKey } from '../../../services/model/seed.ts'
+import { SeedKind, pathKey } from '../../../services/project/seed.ts'
 import type { SeedChange, SeedChanges } from './changes.ts'
 import { SKIP_REASONS } from './policy.ts'
 import { type SeedPlan, isFileChange, mayDiffer } from './transfer.ts'

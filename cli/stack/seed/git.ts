@@ -5,7 +5,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { sanitizeLine } from '../../../runtime/text.ts'
-import { SEED_LIMITS, parentKey, pathKey } from '../../../services/model/seed.ts'
+import { SEED_LIMITS, parentKey, pathKey } from '../../../services/project/seed.ts'
 import type { CommandContext } from '../../context.ts'
 import type { SeedSource } from './walk.ts'
 
@@ -27,7 +27,7 @@ export interface GitWorkTree {
 /** Returns undefined if the source is not in a Git work tree. */
 export async function readCheckout(
   { env, interrupt }: CommandContext,
-  { source, fileName }: SeedSource,
+  { source, fileName }: Pick<SeedSource, 'source' | 'fileName'>,
 ): Promise<GitWorkTree | undefined> {
   const path = realpathSync.native(source)
   const cwd = fileName === '' ? path : dirname(path)

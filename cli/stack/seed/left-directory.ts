@@ -4,14 +4,14 @@
 import { statSync } from 'node:fs'
 import { posix } from 'node:path'
 import type { LeftDirectory, SeedEntry } from '../../../proto/index.ts'
-import { DATABASE_FILE } from '../../../services/model/databases.ts'
+import { DATABASE_FILE } from '../../../services/data/databases.ts'
 import {
   SeedKind,
   isKeyWithin,
   parentKey,
   pathKey,
   withExecutableBit,
-} from '../../../services/model/seed.ts'
+} from '../../../services/project/seed.ts'
 import type { MovedFiles, RemoteVolume } from './remote-volume.ts'
 import { type SeedSource, changedAtMs } from './walk.ts'
 
@@ -40,7 +40,7 @@ export class UserEdits {
 
   /**
    * Returns undefined if the source is not the directory that containers used, as after a fresh
-   * clone at the same path, or if the volume's node or a manager is too old.
+   * clone at the same path.
    */
   static async open(
     { source, fileName, left }: SeedSource & { readonly left?: LeftSource },
@@ -48,8 +48,7 @@ export class UserEdits {
   ): Promise<UserEdits | undefined> {
     // Editors replace a file when they save it.
     if (!left || (fileName === '' && statSync(source).birthtimeMs > left.atMs)) return undefined
-    const moved = await volume.listMoved(left.unchangedUntilMs)
-    return moved && new UserEdits(left, moved)
+    return new UserEdits(left, await volume.listMoved(left.unchangedUntilMs))
   }
 
   get unchangedUntilMs(): number {

@@ -1,7 +1,7 @@
 // Selects the changes that the client proposes. The node enforces the same rules, and adds the
 // checks that depend on the volume's contents.
 import { type SeedEntry, SeedMode } from '../../../proto/index.ts'
-import { isKeyWithin, pathKey } from '../../../services/model/seed.ts'
+import { isKeyWithin, pathKey } from '../../../services/project/seed.ts'
 import type { GitWorkTree } from './git.ts'
 import type { UserEdits } from './left-directory.ts'
 
@@ -15,8 +15,9 @@ export const SKIP_REASONS = {
   written: 'containers have written to this path',
   untracked: 'Git does not track them',
   missing: 'files that are missing on this machine are not removed',
-  oldRecord: 'a deploy never removes files that Skein 0.3 copied; remove them in a container',
+  oldRecord: 'their record does not show that a deploy wrote them; remove them in a container',
   outdated: 'this directory has been outdated since its data was moved or restored',
+  copy: 'a sealed copy has its own version of this data',
   database: "they are a database's",
   cleared: 'a whole directory was deleted or emptied, which may have been a cleanup',
   unreadable: 'they cannot be read',

@@ -4,7 +4,7 @@ import type { CommandContext } from '../../context.ts'
 import { type Display, canRedraw, displayFor } from '../../output/progress.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { WaitReason } from '../../../proto/index.ts'
-import { waitOf, waitText } from '../../../services/model/wait.ts'
+import { waitOf, waitText } from '../../../services/wait/wait.ts'
 
 const REDRAW_MS = 100
 /**

@@ -9,7 +9,7 @@ import { Backoff } from '../../../runtime/backoff.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { SeedState, pathKey } from '../../../services/model/seed.ts'
+import { SeedState, pathKey } from '../../../services/project/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 
@@ -77,15 +77,13 @@ export class RemoteVolume {
     }
   }
 
-  /** Returns undefined if the node or a manager is too old. */
-  async listMoved(unchangedUntilMs: number): Promise<MovedFiles | undefined> {
+  async listMoved(unchangedUntilMs: number): Promise<MovedFiles> {
     const entries = new Map<string, SeedEntry>()
     for (;;) {
       const list = { offset: entries.size, unchangedUntilMs }
       const page = await this.#step(step => this.#control.readSeed({ ...step, list }))
-      if (typeof page.exact !== 'boolean') return undefined
       for (const entry of page.entries) entries.set(pathKey(entry.path), entry)
-      if (!page.more) return { entries, isExact: page.exact, databases: page.databases }
+      if (!page.more) return { entries, isExact: page.exact === true, databases: page.databases }
     }
   }
 

@@ -2,12 +2,12 @@ import { StackChange, type StackStep } from '../../../proto/index.ts'
 import { sanitizeLine, shellQuote } from '../../../runtime/text.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
 import { pluralize } from '../../../services/format/counted.ts'
-import { locationOf } from '../../../services/model/project-path.ts'
+import { locationOf } from '../../../services/project/project-path.ts'
 import { Exit, Failure } from '../../failure.ts'
 import { UnappliedFailure } from '../../wait/unapplied.ts'
 import { SKIP_REASONS } from './policy.ts'
 import type { Seed, SeedResult } from './seed-volumes.ts'
-import { LISTED_FILES, describeFiles } from '../../../services/model/seed.ts'
+import { LISTED_FILES, describeFiles } from '../../../services/project/seed.ts'
 
 /** Adds the number of copied and removed files to the plan's steps. */
 export function withSeeded(
@@ -31,7 +31,7 @@ export function seedWarnings(
   seeds: readonly Seed[],
   results: ReadonlyMap<string, SeedResult>,
 ): readonly string[] {
-  return [...results].flatMap(([name, { skipped, isIrreversible }]) => {
+  return [...results].flatMap(([name, { skipped }]) => {
     const warnings = Object.entries(skipped).map(
       ([reason, paths]) => `skipped ${describeFiles(paths)}, because ${reason}`,
     )
@@ -44,10 +44,6 @@ export function seedWarnings(
     else if (canSync && !seed?.synced?.includes(seed.fileName))
       warnings.push(
         `to overwrite and remove files in the cluster's data (never do this to a database), deploy with --sync ${name}, or set x-skein.paths: { ${name}: { sync: true } }`,
-      )
-    if (isIrreversible)
-      warnings.push(
-        'a rollback will not restore these files; to enable that for later deploys, upgrade all nodes and run: skein upgrade --finish',
       )
     return warnings.map(warning => `${name}: ${warning}`)
   })

@@ -1,14 +1,14 @@
 import { type Service, WaitReason } from '../../../proto/index.ts'
-import { volumeOfMount, PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isReverting } from '../../../services/model/seed.ts'
+import { volumeOfMount, PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isReverting } from '../../../services/project/seed.ts'
 import { type WaitFlags, timeoutOf } from '../../commands/wait.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { type OperationState, waitForOperation } from '../../wait/operation.ts'
 import { waitLimitMs } from '../../wait/poll.ts'
-import { waitOf } from '../../../services/model/wait.ts'
+import { waitOf } from '../../../services/wait/wait.ts'
 
 /**
  * Waits until a rollback has restored the files in the services' volumes, and reports the files
@@ -18,6 +18,7 @@ import { waitOf } from '../../../services/model/wait.ts'
 export async function waitForFiles(
   context: CommandContext,
   api: Api,
+  stack: string,
   services: readonly Service[],
   flags: WaitFlags,
 ): Promise<void> {
@@ -37,7 +38,7 @@ export async function waitForFiles(
       if (seed?.failed)
         throw new Failure(text, {
           next: [
-            'fix the cause, and roll back to the same revision again: skein stack rollback --to REVISION STACK',
+            `fix the cause, and roll back to the same revision again: skein stack rollback --to REVISION ${stack}`,
           ],
         })
       if (seed?.problem && !reported.has(text)) context.stderr.write(`Warning: ${text}\n`)

@@ -5,13 +5,12 @@ import { posix } from 'node:path'
 import type { VolumeSpec } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
 import { sanitizeLine } from '../../../runtime/text.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { SeedState, describeFiles, isKeyWithin } from '../../../services/model/seed.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { SeedState, describeFiles, isKeyWithin } from '../../../services/project/seed.ts'
 import type { Api } from '../../connection.ts'
 import type { CommandContext } from '../../context.ts'
 import { Failure } from '../../failure.ts'
 import { findChanges } from './changes.ts'
-import { forOldRelease, isOldRelease, oldReleasePolicy } from './compat.ts'
 import { withoutPartialUpdate } from './conflicts.ts'
 import { readCheckout } from './git.ts'
 import { type LeftSource, UserEdits } from './left-directory.ts'
@@ -52,6 +51,8 @@ export interface Seed extends SeedSource, Pick<SeedPolicy, 'synced' | 'requested
   readonly isReadOnly?: boolean
   /** Whether the source is the directory that a move or restore left behind. */
   readonly isOutdated?: boolean
+  /** Whether the volume has a sealed copy's data. The source may then be production's directory. */
+  readonly isInCopy?: boolean
   /** Set if the client is also on the node where that happened, even for a read-only path. */
   readonly left?: LeftSource
   /** The files that services mount individually, relative to the source. */
@@ -112,15 +113,13 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
     if (dryRun && hasCode(error, 'NotFound')) return undefined
     throw error
   })
-  const policy = await policyFor(run, seed, volume, recorded)
+  const policy = await policyFor(context, seed, volume, recorded)
   const special: string[] = []
-  const local = await findChanges(files, recorded?.entries ?? new Map(), policy, {
+  const proposed = await findChanges(files, recorded?.entries ?? new Map(), policy, {
     nowMs: context.clock.now(),
     onSkipped: path => special.push(path),
     onProgress: (entries, hashedBytes) => progress.reading(entries, hashedBytes),
   })
-  const isOld = recorded !== undefined && isOldRelease(recorded)
-  const proposed = isOld ? forOldRelease(local, recorded, policy) : local
   const planned = await planChanges(recorded && volume, proposed, dryRun)
   rejectConflicts(seed, syncConflicts(planned, policy))
   const [found, safe] = policy.isFirstCopy
@@ -135,13 +134,10 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   const mountedFiles = context.attempt
     ? changed.filter(path => seed.mountedFiles?.includes(path))
     : edited
-  const begun =
-    isChange && !isOld
-      ? await api.control.prepareSeed({ ...home, beginsChange: true, mountedFiles })
-      : undefined
+  if (isChange) await api.control.prepareSeed({ ...home, beginsChange: true, mountedFiles })
   if (!dryRun && (recorded?.isUnfinished || effectiveChanges(plan).length > 0))
     plan = await applyChanges({ files, volume, progress }, found, plan)
-  for (const path of begun?.version ? changedFiles(plan) : [])
+  for (const path of isChange ? changedFiles(plan) : [])
     run.onChanged?.(seed.fileName === '' ? `${seed.name}/${path}` : seed.name)
   progress.done(found.changes.length)
   progress.end()
@@ -149,7 +145,6 @@ async function seedVolume(run: SeedRun, seed: Seed): Promise<SeedResult> {
   return {
     ...resultOf(found, plan, policy),
     ...(edited.length > 0 && { changedMounts: edited.map(path => posix.join(name, path)) }),
-    ...(isChange && !begun?.version && { isIrreversible: true }),
   }
 }
 
@@ -177,7 +172,7 @@ function rejectConflicts({ name }: Seed, paths: readonly string[]): void {
 }
 
 async function policyFor(
-  { context, api }: SeedRun,
+  context: CommandContext,
   seed: Seed,
   volume: RemoteVolume,
   recorded: RecordedFiles | undefined,
@@ -187,7 +182,7 @@ async function policyFor(
   const edits = recorded && (await UserEdits.open(seed, volume))
   if (edits) return { ...policy, edits }
   if (seed.isOutdated) return { ...policy, requiresGit: SKIP_REASONS.outdated }
-  if (recorded && isOldRelease(recorded)) return oldReleasePolicy(api, policy, recorded)
+  if (seed.isInCopy && !recorded?.entries.size) return { ...policy, requiresGit: SKIP_REASONS.copy }
   return { ...policy, isFirstCopy: !recorded || recorded.state === SeedState.FIRST_COPY }
 }
 

@@ -3,13 +3,13 @@ import { posix } from 'node:path'
 import { make } from '../../../proto/codec.ts'
 import { type PathLocation, v1 } from '../../../proto/index.ts'
 import type { LocatedStack } from '../../../services/compose/request/locate.ts'
-import { holdsDatabase, NO_RECORDS } from '../../../services/model/databases.ts'
+import { holdsDatabase, NO_RECORDS } from '../../../services/data/databases.ts'
 import {
   locationOf,
   pathBelow,
   projectPathName,
   projectVolume,
-} from '../../../services/model/project-path.ts'
+} from '../../../services/project/project-path.ts'
 import type { LeftSource } from './left-directory.ts'
 import type { Seed } from './seed-volumes.ts'
 import { usage } from '../../failure.ts'
@@ -50,6 +50,7 @@ export function seedsOf(
       mountedFiles: within(location, files),
       isReadOnly: isReadOnly(located, location),
       isOutdated: isOutdated(located, location),
+      ...(location.inCopy && { isInCopy: true }),
       ...leftSource(located, location, posix.resolve(directory, location.name)),
     }))
 }

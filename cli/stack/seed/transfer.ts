@@ -1,6 +1,12 @@
 import { SeedAction, type SeedBatch, type SeedEntry, SeedMode } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { SeedKind, SEED_LIMITS, SeedState, keyText, pathKey } from '../../../services/model/seed.ts'
+import {
+  SeedKind,
+  SEED_LIMITS,
+  SeedState,
+  keyText,
+  pathKey,
+} from '../../../services/project/seed.ts'
 import type { SeedChange, SeedChanges } from './changes.ts'
 import type { SeedProgress } from './progress.ts'
 import type { RemoteVolume } from './remote-volume.ts'
@@ -23,8 +29,6 @@ export interface SeedResult {
   readonly skipped: Readonly<Record<string, readonly string[]>>
   /** The skipped files that the user has changed or added, and expects to be deployed. */
   readonly skippedEdits: readonly string[]
-  /** Set if files were changed that a rollback will not restore. */
-  readonly isIrreversible?: true
   /** The mounts, as in Mount.bindVolume, whose services restart because their files change. */
   readonly changedMounts?: readonly string[]
 }

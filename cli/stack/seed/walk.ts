@@ -5,7 +5,13 @@ import * as fs from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import { make } from '../../../proto/codec.ts'
 import { type SeedEntry, v1 } from '../../../proto/index.ts'
-import { SEED_LIMITS, SeedKind, keyBytes, keyText, pathKey } from '../../../services/model/seed.ts'
+import {
+  SEED_LIMITS,
+  SeedKind,
+  keyBytes,
+  keyText,
+  pathKey,
+} from '../../../services/project/seed.ts'
 import { Failure } from '../../failure.ts'
 import { posixMode } from '../../local-files.ts'
 

@@ -3,7 +3,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type AuditEntry, v1 } from '../../../proto/index.ts'
 import { sanitize } from '../../../runtime/text.ts'
-import { HIDDEN } from '../../../services/fields/field.ts'
+import { HIDDEN } from '../../../services/permissions/field.ts'
 import type { CallTrace } from '../rpc/trace.ts'
 import type { AuditCall } from './audit.ts'
 

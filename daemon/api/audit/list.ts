@@ -1,9 +1,10 @@
+import { type FileHandle, open } from 'node:fs/promises'
 import type { Store } from '../../../manager/state/store/types.ts'
 import { make } from '../../../proto/codec.ts'
-import { type AuditEntry, v1, type ListAuditRequest } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { blocksFromEnd } from './blocks.ts'
+import { type AuditEntry, type ListAuditRequest, v1 } from '../../../proto/index.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { auditDir, currentFile, rotatedFile } from './file.ts'
+import { ignoreErrors } from '../../../runtime/fs.ts'
 
 interface PeerManagers {
   readonly store: Store
@@ -13,6 +14,9 @@ interface PeerManagers {
 }
 
 const LIMIT = 1_000
+
+const BLOCK_BYTES = 64 * 1024
+const NEWLINE = 0x0a
 
 /**
  * Returns the newest matching entries, oldest first. They come from this manager or, with `all`,
@@ -80,8 +84,7 @@ function isOlder(text: string, sinceMs: number): boolean {
 }
 
 /**
- * Parses one log line. A crash can leave a partial line, and entries from earlier releases are
- * missing some fields.
+ * Parses one log line. A crash can leave a partial line, and missing fields get their defaults.
  */
 function parsed(line: string): AuditEntry | undefined {
   try {
@@ -97,4 +100,32 @@ function matches(entry: AuditEntry, { sinceMs, who, refused }: ListAuditRequest)
     (who === '' || entry.who === who) &&
     !(refused && entry.outcome === 'ok')
   )
+}
+
+/** Reads each file backwards, in blocks of whole lines. Missing files are skipped. */
+async function* blocksFromEnd(paths: readonly string[]): AsyncGenerator<string> {
+  const seen = new Set<number>()
+  for (const path of paths) {
+    await using file = await open(path).catch(ignoreErrors('ENOENT'))
+    if (!file) continue
+    const { size, ino } = await file.stat()
+    // Skip a file that has already been read, because log rotation may have renamed it in the
+    // meantime.
+    if (!seen.has(ino)) yield* blocksOf(file, size)
+    seen.add(ino)
+  }
+}
+
+async function* blocksOf(file: FileHandle, size: number): AsyncGenerator<string> {
+  /** Holds the tail of a line that begins in an earlier block of the file. */
+  let rest = Buffer.alloc(0)
+  for (let end = size; end > 0; end -= BLOCK_BYTES) {
+    const start = Math.max(0, end - BLOCK_BYTES)
+    const { buffer } = await file.read(Buffer.alloc(end - start), 0, end - start, start)
+    const bytes = Buffer.concat([buffer, rest])
+    const first = start === 0 ? 0 : bytes.indexOf(NEWLINE)
+    // Entries are shorter than a block, so a block without a newline is corrupt.
+    rest = bytes.subarray(0, Math.max(0, first))
+    if (first >= 0) yield bytes.toString('utf8', first)
+  }
 }

@@ -2,7 +2,7 @@ import { findContainer } from '../../../manager/state/resolve-container.ts'
 import type { Kind, ReadTx, Tables } from '../../../manager/state/store/types.ts'
 import type { Task } from '../../../proto/index.ts'
 import { DESCRIPTORS, KINDS } from '../../../services/kinds/descriptors.ts'
-import { containerName, taskName } from '../../../services/model/task.ts'
+import { containerName, taskName } from '../../../services/task/task.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import type { AuditCall } from './audit.ts'
 

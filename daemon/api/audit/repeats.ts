@@ -79,8 +79,7 @@ export class RepeatedFailures {
 
   #count(key: string, latest: AuditEntry, singles = SINGLE_ENTRIES): boolean {
     const first = { latest, singles, pending: 0, waitTicks: 1, dueTick: 0 }
-    const failure = this.#failures.get(key) ?? first
-    this.#failures.set(key, failure)
+    const failure = this.#failures.getOrInsert(key, first)
     failure.latest = latest
     if (failure.singles === 0) {
       failure.pending += 1

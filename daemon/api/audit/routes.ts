@@ -1,7 +1,7 @@
 // Records Docker API requests in the audit log, including those from the console's shell.
 import { BoundedMap } from '../../../runtime/collections.ts'
-import { EXEC_CREATE } from '../../../services/fields/docker-container.ts'
-import { canonical } from '../../../services/fields/docker-field.ts'
+import { EXEC_CREATE } from '../../../services/permissions/docker-container.ts'
+import { canonical } from '../../../services/permissions/docker-field.ts'
 import type { HttpResponse } from '../http/response.ts'
 import { type DockerApiCall, parseRequestJson } from '../docker/call.ts'
 import type { DockerRoute } from '../docker/router.ts'

@@ -1,10 +1,11 @@
-// Separates secret values from public values, based on the field declarations in services/fields.
+// Separates secret values from public values, based on the field declarations in
+// services/permissions.
 import type { Kind, StoreObject } from '../../../manager/state/store/types.ts'
 import { type MessageType, infoOf, make } from '../../../proto/codec.ts'
 import { type StandaloneContainer, v1 } from '../../../proto/index.ts'
-import { CONTAINER_CREATE } from '../../../services/fields/docker-container.ts'
-import { canonical, hidden } from '../../../services/fields/docker-field.ts'
-import { HIDDEN } from '../../../services/fields/field.ts'
+import { CONTAINER_CREATE } from '../../../services/permissions/docker-container.ts'
+import { canonical, hidden } from '../../../services/permissions/docker-field.ts'
+import { HIDDEN } from '../../../services/permissions/field.ts'
 import { KINDS } from '../../../services/kinds/descriptors.ts'
 import { hide } from '../../../services/kinds/redact.ts'
 import { type FieldValue, fieldOf } from './fields.ts'

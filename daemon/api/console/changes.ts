@@ -113,7 +113,7 @@ async function sendAll(
         const response = await calls.unary('Control', method, ALL, caller)
         return { kind, objects: [(response as Record<string, unknown>)[field]].flat() }
       } catch (error) {
-        if (!hasCode(error, 'PermissionDenied', 'Unimplemented')) throw error
+        if (!hasCode(error, 'PermissionDenied')) throw error
         rejected[kind] = messageOf(error)
         return { kind, objects: [] }
       }

@@ -3,8 +3,8 @@ import { stripVTControlCharacters } from 'node:util'
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import type { Task } from '../../../proto/index.ts'
 import { sanitize } from '../../../runtime/text.ts'
-import { COMPOSE_LABEL, projectOfTask } from '../../../services/model/compose-project.ts'
-import { OWNER_LABEL } from '../../../services/model/task.ts'
+import { COMPOSE_LABEL, projectOfTask } from '../../../services/project/compose-project.ts'
+import { OWNER_LABEL } from '../../../services/task/task.ts'
 import { errorExcerpt } from '../../../services/logs/crash-output.ts'
 
 /** Limits for the log lines in a row. The container's page shows the full logs. */

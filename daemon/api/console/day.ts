@@ -123,8 +123,7 @@ function markAt(
   serviceId: string,
   period: number,
 ): [Marks, ActivityPeriod] {
-  const marks = all.get(serviceId) ?? new Map<number, ActivityPeriod>()
-  all.set(serviceId, marks)
+  const marks = all.getOrInsertComputed(serviceId, () => new Map())
   return [marks, marks.get(period) ?? { at: 0 }]
 }
 

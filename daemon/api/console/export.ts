@@ -2,7 +2,7 @@ import type { StackFiles } from '../../../proto/console.ts'
 import type { Config, Secret, StackSource } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { readExportedStack } from '../../../services/compose/write/stack-objects.ts'
-import { HIDDEN } from '../../../services/fields/field.ts'
+import { HIDDEN } from '../../../services/permissions/field.ts'
 import type { DocumentContext } from './documents/queue.ts'
 
 /**

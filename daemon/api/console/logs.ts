@@ -5,8 +5,7 @@ import { make } from '../../../proto/codec.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { onAbort } from '../../../runtime/abort.ts'
 import { hasCode, messageOf } from '../../../runtime/errors.ts'
-import { requireFiltered } from '../../../services/logs/search.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { taskName } from '../../../services/task/task.ts'
 import { OutletQueue } from '../docker/swarm/outlet-queue.ts'
 import type { UserCalls } from '../https/site.ts'
 import { controlOf } from './bridge.ts'
@@ -105,7 +104,6 @@ async function* read(
   calls.stream('Logs', 'subscribe', request, queue, caller)
   try {
     for await (const message of queue) {
-      requireFiltered(query.grep, message)
       const warning = message.warning || (isResumed ? '' : message.notice) || ''
       if (message.entries.length > 0 || warning !== '' || message.emptyHistory)
         yield { ...message, warning }

@@ -1,5 +1,5 @@
-import { type NetworkFinding, doctorFindings } from '../../../services/model/network-doctor.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { type NetworkFinding, doctorFindings } from '../../../services/net/doctor.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { Control } from '../docker/backend.ts'
 
 /** Runs a network check on every node. This takes several seconds. */

@@ -8,7 +8,7 @@ import type { UserCalls } from '../https/site.ts'
 
 const TAIL = 200
 
-/** Returns the latest requests that match a query such as `?route=…&status=5xx&find=…`. */
+/** Returns the latest requests that match a query such as `?route=…&status=5xx&slow&find=…`. */
 export async function recentRequests(
   calls: UserCalls,
   { query, signal }: { readonly query: URLSearchParams; readonly signal: AbortSignal },
@@ -17,6 +17,7 @@ export async function recentRequests(
   const request = make(v1.ReadAccessLogRequest, {
     routeId: query.get('route') ?? '',
     statuses: query.getAll('status'),
+    ...(query.has('slow') && { slow: true }),
     grep: query.get('find') ?? '',
     tail: TAIL,
   })

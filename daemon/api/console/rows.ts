@@ -1,22 +1,22 @@
 // Converts stored objects to the rows that the console displays.
+import { hash } from 'node:crypto'
 import type {
-  RowKind,
   ConsoleRows,
   ConsoleServiceRow,
   ConsoleTaskRow,
+  RowKind,
 } from '../../../proto/console.ts'
 import type { Config, Secret, Service, Task, TaskSpec } from '../../../proto/index.ts'
 import { sanitize } from '../../../runtime/text.ts'
 import { DESCRIPTORS } from '../../../services/kinds/descriptors.ts'
 import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
-import { crashText, hasCrashed, isCrashLooping } from '../../../services/model/crash.ts'
-import { isMoving, shutdownDelayText } from '../../../services/model/task-shutdown.ts'
-import { isStandalone, observedState, taskName } from '../../../services/model/task.ts'
+import { crashText, hasCrashed, isCrashLooping } from '../../../services/task/crash.ts'
+import { isMoving, shutdownDelayText } from '../../../services/task/shutdown.ts'
+import { isStandalone, observedState, taskName } from '../../../services/task/task.ts'
 import { nextRunMs } from '../../../services/schedule/ticks.ts'
 import { containerFields } from './container-row.ts'
-import { fingerprint } from './fingerprint.ts'
-import { waitCause, waitText } from '../../../services/model/wait.ts'
-import { stopWait, updateWait } from '../../../services/model/stored-waits.ts'
+import { waitCause, waitText } from '../../../services/wait/wait.ts'
+import { stopWait, updateWait } from '../../../services/wait/stored.ts'
 import { pendingWait, phaseWait, queuedRunWait } from '../../../services/status/waits.ts'
 
 const NO_BYTES = new Uint8Array()
@@ -35,6 +35,9 @@ const ROWS: { readonly [K in RowKind]: (object: StoreTables[K]) => ConsoleRows[K
   // Checkpoints can list hundreds of volumes, and only the stack's page needs them.
   stack: stack => ({ ...stack, checkpoints: [] }),
 }
+
+/** Fingerprints are cached because the tasks of a service often share one spec object. */
+const cache = new WeakMap<object, string>()
 
 export function isRowKind(kind: ObjectKind): kind is RowKind {
   return DESCRIPTORS[kind].consoleList !== null
@@ -120,4 +123,15 @@ function fingerprintOf(spec: TaskSpec | null): string {
 
 function withoutData<T extends Secret | Config>(object: T): T {
   return object.spec ? { ...object, spec: { ...object.spec, data: NO_BYTES } } : object
+}
+
+/**
+ * Returns a short hash of a value.
+ * @param key the cache key for the result
+ * @param value returns the value to hash
+ */
+function fingerprint(key: object, value: () => unknown): string {
+  return cache.getOrInsertComputed(key, () =>
+    hash('sha1', JSON.stringify(value()), 'base64url').slice(0, 10),
+  )
 }

@@ -6,7 +6,7 @@ import { applyPlan } from '../../../services/compose/deploy/apply.ts'
 import { takeCheckpoint } from '../../../services/compose/deploy/checkpoint.ts'
 import { planQueries } from '../../../services/compose/deploy/queries.ts'
 import { SOURCE_LABEL } from '../../../services/compose/stack.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { Control } from '../docker/backend.ts'
 import type { DocumentContext } from './documents/queue.ts'
 
@@ -50,6 +50,7 @@ function parseDeployRequest(body: unknown): ComposeDeployRequest {
     prune: given['prune'] === true,
     force: given['force'] === true,
     keepImages: given['keepImages'] === true,
+    imagesFrom: text('imagesFrom'),
     ignoreMigrationErrors: given['ignoreMigrationErrors'] === true,
     skipCheckpoint: given['skipCheckpoint'] === true,
     planToken: text('planToken'),

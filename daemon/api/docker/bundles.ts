@@ -4,7 +4,7 @@ import {
   BUNDLES_ROUTE,
   type ListedBundle,
   parseBundleKey,
-} from '../../../services/model/bundle-transfer.ts'
+} from '../../../services/project/bundle-transfer.ts'
 import type { Backend } from './backend.ts'
 import { streamed } from './engines/forward.ts'
 import { findOnNodes } from './engines/request.ts'

@@ -2,8 +2,11 @@
 // the same parsed request, and the engine receives it re-serialized in an unambiguous form.
 import { isObject } from '../../../runtime/json.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { canonical } from '../../../services/fields/docker-field.ts'
-import { DOCKER_REQUESTS, type DockerRequest } from '../../../services/fields/docker-requests.ts'
+import { canonical } from '../../../services/permissions/docker-field.ts'
+import {
+  DOCKER_REQUESTS,
+  type DockerRequest,
+} from '../../../services/permissions/docker-requests.ts'
 import { parseForm } from '../http/request-values.ts'
 import { type DockerApiCall, isTrue, parseRequestJson } from './call.ts'
 import type { DockerRoute } from './router.ts'

@@ -199,7 +199,7 @@ export class DockerHttp {
     probeClient(socket, clock)
     const { signal } = closed
     const disconnect = (): void => void socket.destroy()
-    const client = { signal, body: upgradeBody(request, socket), isUpgrade: true, disconnect }
+    const client = { signal, body: upgradeBody(request), isUpgrade: true, disconnect }
     const result = await this.#dispatch(router, request, client)
     try {
       await sendUpgraded(request, result, { socket, signal, clock, common: this.#common })

@@ -17,8 +17,9 @@ import { HttpsDispatcher } from './server.ts'
 import { SessionTickets } from './session-tickets.ts'
 import { RejectedCredentials } from './rejected-credentials.ts'
 import { Sessions } from './session.ts'
-import type { UserCalls, ConsoleSite } from './site.ts'
-import { CredentialUsageReporter } from './credential-usage.ts'
+import type { ConsoleSite, UserCalls } from './site.ts'
+import type { Principal } from '../../../manager/access/principal.ts'
+import type { Clock } from '../../../runtime/clock.ts'
 
 export interface HttpsApiDeps extends Omit<ListenerDeps, 'random'>, NewCredentialsDeps {
   readonly nodeId: () => string
@@ -32,6 +33,44 @@ export interface HttpsApiDeps extends Omit<ListenerDeps, 'random'>, NewCredentia
   readonly backend: BackendDeps
   /** Creates the console. */
   readonly site?: ((calls: UserCalls) => ConsoleSite) | undefined
+}
+
+/**
+ * A credential's last-used time is updated at most this often, because each write requires a
+ * quorum.
+ */
+const PRECISION_MS = 10 * 60_000
+const BATCH_MS = 5_000
+
+type Uses = Parameters<HandlersOf<'Access'>['noteUse']>[0]
+
+/** Collects the times at which credentials were used, and reports them to the leader in batches. */
+class CredentialUsageReporter {
+  readonly #clock: Clock
+  readonly #store: (uses: Uses) => Promise<unknown>
+  readonly #pending = new Map<string, { atMs: number; from: string }>()
+
+  /**
+   * @param store saves a batch of usage times. Failures are ignored, because the credential is
+   * reported again the next time it is used.
+   */
+  constructor(clock: Clock, store: (uses: Uses) => Promise<unknown>) {
+    this.#clock = clock
+    this.#store = store
+  }
+
+  note({ credential }: Principal, from: string): void {
+    const atMs = this.#clock.now()
+    if (atMs - credential.lastUsedAtMs < PRECISION_MS) return
+    if (this.#pending.size === 0) this.#clock.after(BATCH_MS, () => this.#send())
+    this.#pending.set(credential.id, { atMs, from })
+  }
+
+  #send(): void {
+    const uses = [...this.#pending].map(([id, use]) => ({ id, ...use }))
+    this.#pending.clear()
+    this.#store({ uses }).catch(() => undefined)
+  }
 }
 
 export function createHttpsApi(deps: HttpsApiDeps): {

@@ -7,7 +7,7 @@ import type { Caller } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { ignoreCodes } from '../../../runtime/errors.ts'
 import { TASK_ID_LABEL } from '../../../services/docker/containers/labels.ts'
-import type { PermissionSet } from '../../../services/model/permissions.ts'
+import type { PermissionSet } from '../../../services/permissions/permissions.ts'
 import type { Control } from '../docker/backend.ts'
 import { withoutHiddenValues } from '../../../services/docker/engine-event.ts'
 

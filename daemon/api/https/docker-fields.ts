@@ -1,6 +1,6 @@
 // Authorizes a user's Docker API request against its field declarations
-// (services/fields/docker-requests.ts). The declarations determine which host access the request
-// needs and which response fields are hidden.
+// (services/permissions/docker-requests.ts). The declarations determine which host access the
+// request needs and which response fields are hidden.
 import { isObject } from '../../../runtime/json.ts'
 import { requireHostAccess } from '../../../manager/access/require.ts'
 import { StatusError } from '../../../runtime/errors.ts'
@@ -10,13 +10,13 @@ import {
   hostAccessOf,
   withoutEmptyUndeclared,
   type DockerField,
-} from '../../../services/fields/docker-field.ts'
+} from '../../../services/permissions/docker-field.ts'
 import {
   type DockerRequest,
   IMAGE_INSPECT,
   SWARM_PATH,
-} from '../../../services/fields/docker-requests.ts'
-import { PermissionSet } from '../../../services/model/permissions.ts'
+} from '../../../services/permissions/docker-requests.ts'
+import { PermissionSet } from '../../../services/permissions/permissions.ts'
 import { type DockerApiCall, isTrue } from '../docker/call.ts'
 import { requestOf } from '../docker/parse.ts'
 import type { DockerRoute } from '../docker/router.ts'

@@ -24,11 +24,6 @@ export function loginCookieOf(request: IncomingMessage): string | undefined {
   return isLogin && !isFromBrowser(request) ? valueOf(request) : undefined
 }
 
-/** Returns a `Set-Cookie` value that removes the session cookie that 0.3 left in a browser. */
-export function cookieRemoval(request: IncomingMessage): string | undefined {
-  return valueOf(request) === undefined ? undefined : `${NAME}=; Max-Age=0; ${ATTRIBUTES}`
-}
-
 function valueOf({ headers }: IncomingMessage): string | undefined {
   const cookies = (headers.cookie ?? '').split(';').map(each => each.trim().split('='))
   return cookies.find(([name]) => name === NAME)?.[1]

@@ -3,7 +3,7 @@ import { permissionDenied } from '../../../manager/access/require.ts'
 import type { Store } from '../../../manager/state/store/types.ts'
 import type { Caller } from '../../../proto/service.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
+import { OBJECT_NAME_MAX } from '../../../services/kinds/names.ts'
 import { type Audit, auditRejection, callAt } from '../audit/audit.ts'
 import { ruleOf } from '../rpc/authorize.ts'
 

@@ -4,7 +4,7 @@ import type { ChangeBatch, ReadTx, Store } from '../../../manager/state/store/ty
 import { type Credential, CredentialKind } from '../../../proto/index.ts'
 import { joinAddress } from '../../../runtime/address.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { type Audit, auditRejection } from '../audit/audit.ts'
 import { type CredentialProof, type ProofOrigin, proves } from './proof.ts'
 

@@ -17,7 +17,6 @@ import {
 import { Router, splitTarget } from '../http/router.ts'
 import type { RemoteDockerApi } from './docker.ts'
 import { requireSameOrigin } from './identify.ts'
-import { cookieRemoval } from './login-cookie.ts'
 import type { Oidc } from './oidc.ts'
 import type { Sessions } from './session.ts'
 import type { ConsoleSite } from './site.ts'
@@ -134,8 +133,6 @@ export class HttpsDispatcher {
     if (request.socket.destroyed) return
     if (group === 'docker') return http.request(docker.routerOf(caller), request, response)
     if (!site) throw notFound()
-    const removal = path === '/' && cookieRemoval(request)
-    if (removal) response.setHeader('Set-Cookie', removal)
     site.request(request, response, caller)
   }
 }

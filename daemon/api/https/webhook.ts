@@ -1,13 +1,13 @@
 // The webhook of a Git link. It only triggers a poll, so the payload is verified but never parsed.
 // Anyone can call it, so a rejection is not logged. The sender shows the response instead.
-import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import { createHmac, hash, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Store } from '../../../manager/state/store/types.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { webhookHmac } from '../../../services/format/standard-webhooks.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { type HttpResponse, done, errorWithCode } from '../http/response.ts'
 
 /** The most that GitHub sends. */
@@ -82,7 +82,7 @@ async function proofsOf(
 
 /** Compares digests, so that the time depends on neither the content nor the length. */
 function isSame(given: string, expected: string): boolean {
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest()
+  const digest = (text: string): Buffer => hash('sha256', text, 'buffer')
   return timingSafeEqual(digest(given), digest(expected))
 }
 

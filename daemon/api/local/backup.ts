@@ -3,7 +3,7 @@ import { snapshotParts } from '../../../manager/state/store/snapshot.ts'
 import type { Manager } from '../../../manager/manager.ts'
 import { sleep, type Clock } from '../../../runtime/clock.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { VERSION } from '../../version.ts'
 
 const READ_LIMIT_MS = 10_000

@@ -177,6 +177,6 @@ function requireManager(node: SkeinNode): ManagerRuntime {
   const managers = membership.working?.agent.status().managers.join(', ') || 'addresses unknown'
   throw new StatusError(
     'FailedPrecondition',
-    `this node is not a manager; run the command on a manager (${managers}), or promote this node by running this on a manager: skein node promote NODE`,
+    `this node is not a manager; run the command on a manager (${managers}), or promote this node by running this on a manager: skein node promote ${membership.identity.nodeId}`,
   )
 }

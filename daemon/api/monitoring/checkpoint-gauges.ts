@@ -1,7 +1,7 @@
 import type { GaugeText } from '../../../manager/metrics/gauge-text.ts'
 import type { Stack } from '../../../proto/index.ts'
-import { isSetAside, takenCheckpoints } from '../../../services/model/checkpoint.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { isSetAside, takenCheckpoints } from '../../../services/data/checkpoint.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 
 /** Only stacks that use checkpoints produce time series. */
 export function checkpointSeries(text: GaugeText, stack: Stack): void {

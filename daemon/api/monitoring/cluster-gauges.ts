@@ -16,10 +16,10 @@ import type { Clock } from '../../../runtime/clock.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
 import { protocolName, publishModeName } from '../../../services/format/ports.ts'
-import { type BrokenPath, brokenPaths } from '../../../services/model/broken-paths.ts'
-import { isCrashLooping } from '../../../services/model/crash.ts'
-import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
-import { isJob, modeName } from '../../../services/model/service.ts'
+import { type BrokenPath, brokenPaths } from '../../../services/net/broken-paths.ts'
+import { isCrashLooping } from '../../../services/task/crash.ts'
+import { displayName, nodeName, specName } from '../../../services/kinds/object-names.ts'
+import { isJob, modeName } from '../../../services/service/service.ts'
 import {
   holdsResources,
   isTerminal,
@@ -27,8 +27,8 @@ import {
   observedState,
   stateName,
   taskName,
-} from '../../../services/model/task.ts'
-import { availabilityName, NODE_STATES, UPDATE_STATES } from '../../../services/model/enum-names.ts'
+} from '../../../services/task/task.ts'
+import { availabilityName, NODE_STATES, UPDATE_STATES } from '../../../services/kinds/enum-names.ts'
 import { type NetworkAddressUsage, UsedAddresses } from '../../../services/net/usage.ts'
 import { genericAmount } from '../../../services/resource/generic.ts'
 import { heldBy } from '../../../services/resource/demand.ts'
@@ -39,11 +39,7 @@ import { checkpointSeries } from './checkpoint-gauges.ts'
 import { problemSeries } from './problem-gauges.ts'
 import { certificateSeries, certificatesInUse, proxySeries } from './proxy-gauges.ts'
 import { countReplicas, type NodesById } from '../../../services/status/replicas.ts'
-import {
-  backupsOf,
-  destinationName,
-  lastSuccessMs,
-} from '../../../services/model/backup-destinations.ts'
+import { backupsOf, destinationName, lastSuccessMs } from '../../../services/backup/destinations.ts'
 
 // Exposes the cluster state as gauges, read from the store on each scrape. Any manager can serve
 // them, because the process holds no metric state.

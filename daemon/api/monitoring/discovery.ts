@@ -1,5 +1,5 @@
 import { NodeAvailability, NodeRole, NodeState, type Node } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 
 /** One element of a Prometheus http_sd response. */
 export interface TargetGroup {

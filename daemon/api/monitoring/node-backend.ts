@@ -1,6 +1,6 @@
 import type { Clock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import type { SkeinNode } from '../../node/node.ts'
 import type { DaemonConfig } from '../../options.ts'
 import { parseTrustedClients } from './access.ts'

@@ -1,10 +1,10 @@
 // The cluster gauges for site certificates and for the nodes' proxies.
 import { wantedCertificates } from '../../../manager/certificates/wanted.ts'
 import type { GaugeText } from '../../../manager/metrics/gauge-text.ts'
-import { servingNodes } from '../../../manager/nodes/routed-workloads.ts'
+import { servingNodes } from '../../../manager/routes/routed-workloads.ts'
 import type { ReadTx } from '../../../manager/state/store/types.ts'
 import type { SiteCertificate } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 
 /** Unused certificates are omitted, because they are left to expire. */
 export function certificatesInUse(

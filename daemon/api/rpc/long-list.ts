@@ -94,8 +94,7 @@ function sliced(bytes: Buffer): { readonly slices: readonly Buffer[]; readonly o
     const start = reader.pos
     const tag = reader.uint32()
     reader.skipType(tag & 7)
-    const field = fields.get(tag >>> 3) ?? { length: 0, items: [] }
-    fields.set(tag >>> 3, field)
+    const field = fields.getOrInsertComputed(tag >>> 3, () => ({ length: 0, items: [] }))
     field.items.push(bytes.subarray(start, reader.pos))
     field.length += reader.pos - start
   }

@@ -1,11 +1,11 @@
 // The authorization rules, with one entry for each method of the manager API and each route of the
 // Docker API. A method without an entry fails the type check, and a route without an entry fails a
 // test in test/daemon/api/https. Each entry lists the node roles that may make the call, and the
-// permission (services/model/permissions.ts) and target that a user needs.
+// permission (services/permissions/permissions.ts) and target that a user needs.
 import type { ServiceName } from '../../../proto/handlers.ts'
 import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import type { AccessRule } from '../../../manager/access/authorizer.ts'
-import type { Permission } from '../../../services/model/permissions.ts'
+import type { Permission } from '../../../services/permissions/permissions.ts'
 
 type Role = Exclude<Caller['role'], 'person'>
 
@@ -127,6 +127,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.deployStack': rule(OPERATORS, ['deploy', 'deployed stack']),
   'Control.putBundle': rule(OPERATORS, ['deploy', 'deployed stack']),
   'Control.locatePaths': rule(OPERATORS, ['deploy', 'located stack']),
+  'Control.planPromotion': rule(OPERATORS, ['deploy', 'deployed stack']),
   'Control.listStackRevisions': rule(OPERATORS, ['view', 'stack']),
   'Control.getStackSource': rule(OPERATORS, ['view', 'stack']),
   'Control.pinStackRevision': rule(OPERATORS, ['deploy', 'stack']),
@@ -135,6 +136,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.checkpointStack': rule(OPERATORS, ['deploy', 'stack']),
   'Control.listCheckpoints': rule(OPERATORS, ['view', 'stack']),
   'Control.removeCheckpoint': rule(OPERATORS, ['deploy', 'stack']),
+  'Control.cloneStack': rule(OPERATORS, ['deploy', 'deployed stack']),
   'Control.listStacks': rule(OPERATORS, ['view', 'contents']),
   'Control.removeStack': rule(OPERATORS, ['deploy', 'stack']),
   'Control.restartStack': rule(OPERATORS, ['deploy', 'stack']),

@@ -10,19 +10,17 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { messageOf, StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, messageOf, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { describeDestination, validateDestination } from '../../../services/alerts/destination.ts'
 import { newSigningSecret } from '../../../services/format/standard-webhooks.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { checkObjectName } from '../../../services/model/names.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { checkObjectName } from '../../../services/kinds/names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { isStackPattern } from '../../access/built-in-roles.ts'
 import { channelItem } from '../../alerts/queue.ts'
 import { sendMessage } from '../../alerts/send.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 const CHANNELS_MAX = 32
 const PATTERNS_MAX = 100
@@ -39,7 +37,6 @@ export async function createAlertChannel(
   const newChannelId = newId(random)
   const newSecret = newSigningSecret(random)
   const { id, signingSecret } = await store.update(tx => {
-    requireFeature(tx, 'alerts')
     const [stored] = request.replace ? tx.byName('channel', specName(given)) : []
     if (!stored && tx.list('channel').length >= CHANNELS_MAX)
       throw new StatusError(

@@ -1,7 +1,7 @@
 // Lists the current alerts with their delivery state.
 import type { Alert, AlertChannel, ListAlertsResponse } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { userOf } from '../../access/principal.ts'
 import { type Condition, conditionsOf, isCritical, isUnknown } from '../../alerts/conditions.ts'
 import { isOpen } from '../../alerts/decide.ts'

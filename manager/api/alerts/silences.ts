@@ -5,11 +5,10 @@ import type {
   CreateAlertSilenceResponse,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { matches } from '../../../services/model/permissions.ts'
-import { resolveRoutes } from '../../nodes/routes/entries.ts'
+import { matches } from '../../../services/permissions/permissions.ts'
+import { resolveRoutes } from '../../routes/entries.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { nameOf } from '../../state/store/kinds.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
 
@@ -36,7 +35,6 @@ export async function createAlertSilence(
     )
   const silence = { name, untilMs: clock.now() + durationMs }
   await store.update(tx => {
-    requireFeature(tx, 'alerts')
     const others = activeSilences(tx, clock.now()).filter(each => !isNamed(each, name))
     if (others.length >= SILENCES_MAX)
       throw new StatusError(

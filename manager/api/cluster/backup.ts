@@ -1,10 +1,9 @@
 import { make } from '../../../proto/codec.ts'
 import { type Cluster, v1, type VolumeBackup, type VolumeSnapshot } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { STATE_REPOSITORY } from '../../../services/model/backup-repository.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
+import { STATE_REPOSITORY } from '../../../services/backup/repository.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import {
   mergeSettings,
@@ -18,12 +17,11 @@ import {
 } from '../../data/volumes/backup/repository.ts'
 import { environmentFrom } from '../../data/volumes/backup/secret-environment.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
-import { requestBackup } from '../volume/backup/request.ts'
+import { requestBackup } from '../../data/volumes/backup/apply-request.ts'
 import { diskWarnings } from '../volume/backup/warnings.ts'
 import { reserveClusterSecret, sharedPasswordWarnings } from '../../access/backup-password.ts'
-import { listLineage } from '../../../services/model/backup-lineage.ts'
-import { hasOwnPassword, OWN_PASSWORD } from '../../../services/model/backup-password.ts'
+import { listLineage } from '../../../services/backup/lineage.ts'
+import { hasOwnPassword, OWN_PASSWORD } from '../../../services/backup/password.ts'
 
 /**
  * Backs up the cluster state immediately. Later backups follow the backup schedule.
@@ -40,7 +38,6 @@ export async function backupCluster(
     const stored = cluster.backup ?? make(v1.VolumeBackup, {})
     const { settings, isExtra } = validateSettings(tx, stored, request)
     const withContent = settings.withContent === true
-    if (withContent) requireFeature(tx, 'contentBackups')
     const backupRequest = { ...run, settings, isExtra, update: request.update ?? null }
     const { backup, runId } = requestBackup(stored, backupRequest)
     const backupSecretIds = reserveClusterSecret(tx, settings.secret)

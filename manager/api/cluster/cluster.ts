@@ -1,6 +1,6 @@
 import type { Cluster, ClusterSpec, RootCa, UpdateClusterRequest } from '../../../proto/index.ts'
 import { formatUnlockKey, newUnlockKey } from '../../../proto/unlock-key.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { MIN_VALIDITY_MS } from '../../nodes/ca/issue.ts'
 import { type NextRoot, nextRoot } from '../../nodes/ca/next-root.ts'
@@ -9,7 +9,7 @@ import { equal } from '../../../runtime/equal.ts'
 import type { ControlDeps } from '../deps.ts'
 import { checkSigners, externalCasOf } from './external-cas.ts'
 import { admitProxySettings } from './proxy-settings.ts'
-import { checkSequence, failedPrecondition } from '../sequence.ts'
+import { checkSequence } from '../sequence.ts'
 import { admitSubnetPolicy } from '../../access/subnets.ts'
 
 const MIN_HEARTBEAT_MS = 100

@@ -1,10 +1,9 @@
 import type { Cluster, ClusterSpec, ExternalCa, RootCa } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { StatusError, messageOf } from '../../../runtime/errors.ts'
+import { failedPrecondition, messageOf, StatusError } from '../../../runtime/errors.ts'
 import { signersOf } from '../../nodes/ca/external.ts'
 import { validateRoot } from '../../nodes/ca/next-root.ts'
-import { failedPrecondition } from '../sequence.ts'
-import { disabledInDrill } from '../../../services/model/drill.ts'
+import { disabledInDrill } from '../../../services/node/drill.ts'
 
 const MAX_CAS = 16
 const MAX_URL_LENGTH = 2_048

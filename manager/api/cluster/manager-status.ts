@@ -4,10 +4,9 @@ import type {
   ManagerReport,
   RaftPeerStatus,
 } from '../../../proto/index.ts'
-import { messageOf } from '../../../runtime/errors.ts'
+import { failedPrecondition, messageOf } from '../../../runtime/errors.ts'
 import { formatsOf } from '../../nodes/role/finish-upgrade.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 export type ManagerGroupStatus = GetManagerStatusResponse & { readonly facts: ManagerFacts }
 

@@ -15,8 +15,8 @@ import type { Caller } from '../../../proto/service.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
 import { type BackupGap, needsBackups } from '../../../services/status/backups.ts'
 import { linkCauses } from '../../../services/status/causes.ts'
 import { clusterProblem, noLeaderFinding, writeFinding } from '../../../services/status/leader.ts'
@@ -29,6 +29,7 @@ import { mayView } from '../../access/response-filter.ts'
 import type { CurrentProblems } from '../../alerts/loop.ts'
 import { groupWaitText } from '../../data/volumes/backup/groups.ts'
 import { migrationWait } from '../../git/migration.ts'
+import { cloneOf } from '../../state/copies.ts'
 import type { Kind, ReadTx } from '../../state/store/types.ts'
 import { newerFilesFinding } from '../../workloads/rollout/returning-files.ts'
 import { stacksWithNewerData } from '../../workloads/stack/history/newer-data.ts'
@@ -42,7 +43,7 @@ import {
 } from '../../data/volumes/backup/default-password.ts'
 import { backupGaps } from '../../data/volumes/backup/gaps.ts'
 import { unstartedGaps } from '../../workloads/stack/backup/unstarted.ts'
-import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
+import { serviceUndoCommand } from '../../data/checkpoints/advice.ts'
 
 /** How long status waits for another manager's report. */
 const REPORT_MS = 2_000
@@ -68,19 +69,25 @@ export async function listProblems(
       return slowDisks.filter(each => !user || isVisible(tx, user, each))
     })
     const problems = [noLeaderProblem(deps, managers), ...shown]
-    return { problems, volumesWithoutBackup: [], hostLoss: null }
+    return { problems, copyProblems: [], volumesWithoutBackup: [], hostLoss: null }
   }
   const ofLeader = await leaderProblems(deps)
-  const { problems, routes } = await currentProblems(deps, caller)
+  const { problems, copyProblems, routes } = await currentProblems(deps, caller)
   const hostLoss = (request.hostLoss && (await deps.hostLoss?.())) || null
   return deps.store.view(tx => {
     const user = userOf(tx, caller, deps.clock.now())
-    const shown = [...problems, ...slowDisks].filter(each => !user || isVisible(tx, user, each))
+    const shown = (all: readonly Problem[]): readonly Problem[] =>
+      linkCauses(
+        tx,
+        all.filter(each => !user || isVisible(tx, user, each)),
+        routes,
+      )
     return {
-      problems: [...ofLeader, ...linkCauses(tx, shown, routes)],
+      problems: [...ofLeader, ...shown([...problems, ...slowDisks])],
+      copyProblems: [...shown(copyProblems)],
       volumesWithoutBackup: tx
         .list('volume')
-        .filter(each => !each.backup && needsBackups(each))
+        .filter(each => !each.backup && needsBackups(each) && !cloneOf(tx, each.owner))
         .filter(each => !user || mayView(tx, user, 'volume', each))
         .map(displayName),
       hostLoss: hostLoss && user ? visibleRisks(tx, user, hostLoss) : hostLoss,
@@ -90,9 +97,13 @@ export async function listProblems(
 
 /**
  * Derives the problems from this manager's store, critical ones first. It omits the problems of the
- * leader itself, and of the routes that the caller may not view.
+ * leader itself, and of the routes that the caller may not view. A sealed copy is for
+ * experiments, so its problems are kept apart from those that alerts and metrics report.
  */
-export async function currentProblems(deps: ControlDeps, caller = SELF): Promise<CurrentProblems> {
+export async function currentProblems(
+  deps: ControlDeps,
+  caller = SELF,
+): Promise<CurrentProblems & { readonly copyProblems: readonly Problem[] }> {
   const routes = await listRoutes(deps, ALL_ROUTES, caller)
   const facts = deps.store.view(tx => ({
     nowMs: deps.clock.now(),
@@ -124,7 +135,10 @@ export async function currentProblems(deps: ControlDeps, caller = SELF): Promise
     if (pace.isDue()) await pace.pause()
   }
   problems.sort((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'))
-  return { problems, routes: routes.routes }
+  const { own = [], copies = [] } = deps.store.view(tx =>
+    Object.groupBy(problems, ({ stack }) => (cloneOf(tx, stack) ? 'copies' : 'own')),
+  )
+  return { problems: own, copyProblems: copies, routes: routes.routes }
 }
 
 /** Adds the slow disks, without letting a manager that has stopped responding delay its alert. */

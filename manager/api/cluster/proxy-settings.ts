@@ -1,8 +1,8 @@
 // Admission of the cluster's proxy settings.
 import { type AcmeSettings, PortProtocol, type ProxySettings } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
 import { HTTPS_PORT, HTTP_PORT, proxyPorts } from '../../../services/routes/settings.ts'
 import {
   normalizeProxySettings,
@@ -10,7 +10,6 @@ import {
 } from '../../../services/routes/validate-settings.ts'
 import { failFor } from '../../../services/spec/check.ts'
 import { certificatesIn, pemBlocks } from '../../nodes/ca/pem-blocks.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from '../../workloads/admission/error-context.ts'
 import { skeinPorts } from '../../allocator/node-ports.ts'
@@ -20,9 +19,9 @@ const MAX_ROOT_BYTES = 64 * 1024
 const fail = failFor('proxy')
 
 /**
- * Returns the settings to store. Clients of earlier releases omit the settings, which keeps them.
+ * Returns the settings to store. A request that omits the settings keeps them.
  * Only changed references are checked, so a removed job does not block other cluster updates.
- * @throws StatusError InvalidArgument, NotFound, or FailedPrecondition during an upgrade
+ * @throws StatusError InvalidArgument or NotFound
  */
 export function admitProxySettings(
   tx: ReadTx,
@@ -31,9 +30,7 @@ export function admitProxySettings(
   const cluster = tx.cluster()
   const before = cluster.spec?.proxy ?? null
   if (!requested || equal(requested, before)) return before
-  if (requested.proxyProtocolSources.length > 0) requireFeature(tx, 'proxyProtocol')
-  if (requested.accessLog !== '') requireFeature(tx, 'accessLogs')
-  // A client of an earlier release must not turn access logs back on by omitting the field.
+  // A client must not turn access logs back on by omitting the field.
   const accessLog = requested.accessLog || (before?.accessLog ?? '')
   const settings = normalizeProxySettings({ ...requested, accessLog })
   validateProxySettings(settings, fail)

@@ -1,7 +1,7 @@
 import { NodeRole, Reachability, type Node } from '../../../proto/index.ts'
-import { quorumOf } from '../../../services/model/quorum.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
+import { quorumOf } from '../../../services/node/quorum.ts'
 import { describe } from '../../state/store/kinds.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 /** Returns the other nodes whose desired role is manager. */
 export function otherManagers(node: Node, nodes: readonly Node[]): readonly Node[] {

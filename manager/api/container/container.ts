@@ -12,33 +12,35 @@ import {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
+import { containerVolumeNames, pathsOfContainer } from '../../../services/data/selections.ts'
 import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
-import { canonicalConfig } from '../../../services/fields/docker-create.ts'
+import { canonicalConfig } from '../../../services/permissions/docker-create.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { ALL_STACKS } from '../../../services/model/permissions.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { ALL_STACKS } from '../../../services/permissions/permissions.ts'
 import { validateStandaloneContainer } from '../../../services/spec/validate.ts'
 import { portsForNewContainer } from '../../allocator/container-ports.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
-import { pathsOfContainer } from '../../data/paths/task-paths.ts'
 import { requireEngineVolume } from '../../data/volumes/directories/limits.ts'
 import { discoverVolumes } from '../../data/volumes/discovery.ts'
 import { checkExclusiveLabel } from '../../data/volumes/exclusive.ts'
 import { checkContainerWriters } from '../../data/volumes/exclusive-writers.ts'
-import { containerVolumes } from '../../data/volumes/mounted.ts'
 import { findContainer, type ResolvedContainer } from '../../state/resolve-container.ts'
-import type { Tx } from '../../state/store/types.ts'
+import type { ReadTx } from '../../state/store/types.ts'
 import { createdOrder } from '../../state/task-order.ts'
 import { checkContainer, checkName } from '../../workloads/admission/container.ts'
 import { resolveTaskReferences } from '../../workloads/admission/references.ts'
 import { checkContainerRoutes } from '../../workloads/admission/route-checks.ts'
 import { resolveContainerRoutes } from '../../workloads/admission/routes.ts'
+import { withReplacedAddresses } from '../../workloads/containers/replaced-addresses.ts'
 import { taskOf } from '../../workloads/containers/reconcile.ts'
 import { removeTasks } from '../../workloads/containers/recreate.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition, readCommitted, requireSpec } from '../sequence.ts'
+import { readCommitted, requireSpec } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
+import { claimAddresses } from './addresses.ts'
 import { recordAnonymousVolumes } from './anonymous-volumes.ts'
 import {
   recordReplacement,
@@ -48,7 +50,7 @@ import {
   withEditedValues,
 } from './edit.ts'
 import { currentFiles, withUpload } from './files.ts'
-import { withRouteHold } from '../../../services/model/route-hold.ts'
+import { withRouteHold } from '../../../services/routes/route-hold.ts'
 import { awaitDownNodesForContainer } from '../../data/paths/unchecked.ts'
 import { withContainerPortAddresses } from '../../workloads/admission/port-addresses.ts'
 
@@ -80,7 +82,7 @@ export async function createContainer(
   const requested = { ...given, engineConfig, asked: canonicalConfig(given.asked) }
   const name = specName(requested)
   const [id, taskId] = [newId(deps.random), newId(deps.random)]
-  const volumes = containerVolumes(requested.engineConfig).map(volume => volume.name)
+  const volumes = containerVolumeNames(requested.engineConfig)
   await discoverVolumes(deps, volumes)
   if (deps.permits?.('deploy', ALL_STACKS) === false) await recordAnonymousVolumes(deps, volumes)
   const paths = pathsOfContainer(requested.engineConfig).map(({ path }) => path)
@@ -108,7 +110,7 @@ export async function createContainer(
     tx.create('container', container)
     const stored = tx.get('container', id) ?? container
     checkContainerRoutes(tx, stored, deps.clock.now())
-    const first = taskOf(stored, taskId, createdOrder(tx))
+    const first = withReplacedAddresses(tx, stored, taskOf(stored, taskId, createdOrder(tx)))
     tx.create('task', first)
     if (mayUseHost) awaitDownNodesForContainer(tx, first)
     checkContainerWriters(tx, stored)
@@ -157,6 +159,11 @@ export async function updateContainer(
   request: UpdateContainerRequest,
   caller: Caller,
 ): Promise<{ container: StandaloneContainer }> {
+  if (request.claimAddresses) {
+    const container = deps.store.view(tx => requireStandaloneContainer(tx, request.id))
+    await claimAddresses(deps, container.taskId)
+    return { container: redact('container', container) }
+  }
   const id = await deps.store.update(tx => {
     const container = requireStandaloneContainer(tx, request.id)
     const task = tx.get('task', container.taskId)
@@ -224,10 +231,11 @@ export async function removeContainer(
 }
 
 /** @throws StatusError NotFound, or FailedPrecondition if the container belongs to a service */
-export function requireStandaloneContainer(tx: Tx, reference: string): StandaloneContainer {
-  const { container } = findContainer(tx, reference)
+export function requireStandaloneContainer(tx: ReadTx, reference: string): StandaloneContainer {
+  const { container, task } = findContainer(tx, reference)
   if (container) return container
+  const service = task?.serviceName ?? 'SERVICE'
   throw failedPrecondition(
-    `container ${reference} belongs to a service; use: skein service update SERVICE, or skein service rm SERVICE`,
+    `container ${reference} belongs to a service; use: skein service update ${service}, or skein service rm ${service}`,
   )
 }

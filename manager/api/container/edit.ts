@@ -6,16 +6,16 @@ import type {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { editAfter } from '../../../services/model/container-edit.ts'
+import { editAfter } from '../../../services/task/container-edit.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { portsAtStart } from '../../allocator/container-ports.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isObject } from '../../../runtime/json.ts'
 import { clientBody, engineBody } from '../../../services/docker/containers/client-body.ts'
-import { bodyOf } from '../../../services/fields/docker-create.ts'
-import { hidden } from '../../../services/fields/field.ts'
-import { STANDALONE_CONTAINER_SPEC } from '../../../services/fields/specs.ts'
+import { bodyOf } from '../../../services/permissions/docker-create.ts'
+import { hidden } from '../../../services/permissions/field.ts'
+import { STANDALONE_CONTAINER_SPEC } from '../../../services/permissions/specs.ts'
 
 const HOLDER_MAX = 64
 

@@ -1,13 +1,15 @@
 // Keeps the files from which a standalone container is recreated up to date.
 import type { OriginalFiles, StandaloneContainerSpec, Upload } from '../../../proto/index.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
+import { fromBody } from '../../../services/docker/containers/run-body.ts'
+import { runTargets } from '../../../services/docker/containers/run-mounts.ts'
 import {
   UPLOADS_MAX_BYTES,
   unstoredUpload,
 } from '../../../services/docker/containers/stored-files.ts'
-import { isWithin, normalPath } from '../../../services/model/host-path.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { mountTargets } from '../../data/volumes/mounted.ts'
-import { failedPrecondition } from '../sequence.ts'
+import { isWithin, normalPath } from '../../../services/data/host-path.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { recreateCommand } from '../../../services/project/compose-project.ts'
 
 /** The first upload that cannot be stored is recorded without its content. */
 export function withUpload(
@@ -18,7 +20,7 @@ export function withUpload(
   const archives = [...(spec.uploads?.archives ?? []), upload]
   const bytes = archives.reduce((sum, { path, tar }) => sum + path.length + tar.length, 0)
   if (upload.tar.length > 0 && bytes <= UPLOADS_MAX_BYTES) return { ...spec, uploads: { archives } }
-  const isMounted = mountTargets(spec.engineConfig).some(target =>
+  const isMounted = fromBody(spec.engineConfig, [], runTargets).some(target =>
     isWithin(normalPath(upload.path), normalPath(target)),
   )
   if (isMounted || unstoredUpload(spec)) return spec
@@ -36,7 +38,7 @@ export function currentFiles(
     if (!original || Buffer.compare(original.data, data) === 0) return stored
     if (!originals?.copiedPaths.includes(path)) return original
     throw failedPrecondition(
-      `${path} has changed, but container ${specName(spec)} mounts an older copy on another node; recreate the container, for example with: docker compose up -d --force-recreate SERVICE`,
+      `${path} has changed, but container ${specName(spec)} mounts an older copy on another node; recreate the container, for example with: ${recreateCommand(spec.annotations?.labels)}`,
     )
   })
 }

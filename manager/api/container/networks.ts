@@ -8,15 +8,15 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
-import { displayName, specName } from '../../../services/model/object-names.ts'
-import { hasProcess, isTerminal, observedState } from '../../../services/model/task.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
+import { displayName, specName } from '../../../services/kinds/object-names.ts'
+import { hasProcess, isTerminal, observedState } from '../../../services/task/task.ts'
 import { resolveTaskReferences } from '../../workloads/admission/references.ts'
 import { isAllocated, isOverlay } from '../../allocator/allocated.ts'
 import { ensureGateway } from '../../allocator/gateways.ts'
 import { attachmentOf } from '../../allocator/tasks.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { failedPrecondition } from '../sequence.ts'
+import { addressPools } from './addresses.ts'
 import { requireStandaloneContainer } from './container.ts'
 import type { ControlDeps } from '../deps.ts'
 import { untilTrue } from '../watch/until.ts'
@@ -40,7 +40,7 @@ export async function connectContainer(
     const network = deps.store.view(tx => tx.resolve('network', requested.target))
     return !isOverlay(network) || isAllocated(network)
   })
-  const attachment = await addressesOf(deps).exclusive(allocation =>
+  const attachment = await addressPools(deps).exclusive(allocation =>
     deps.store.update(tx => {
       allocation.begin()
       const { container, task } = requireActiveContainer(tx, request.id)
@@ -92,13 +92,6 @@ export async function disconnectContainer(
     return id
   })
   return { networkId }
-}
-
-function addressesOf({
-  addresses,
-}: ControlDeps): ReturnType<NonNullable<ControlDeps['addresses']>> {
-  if (addresses) return addresses()
-  throw new StatusError('Unavailable', 'this manager cannot assign IP addresses')
 }
 
 /**

@@ -3,7 +3,7 @@ import { type Port, type Task, v1 } from '../../../proto/index.ts'
 import { portsAtStart } from '../../allocator/container-ports.ts'
 import { requireStandaloneContainer } from './container.ts'
 import type { ControlDeps } from '../deps.ts'
-import { requireNoProxyPort } from '../../nodes/routes/proxy-ports.ts'
+import { requireNoProxyPort } from '../../routes/proxy-ports.ts'
 import { withContainerPortAddresses } from '../../workloads/admission/port-addresses.ts'
 
 /**

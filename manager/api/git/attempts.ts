@@ -9,14 +9,13 @@ import {
   GitState,
   type ListGitAttemptsResponse,
 } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { isPreparing, isUnderway, publicAttempt, withCancellation } from '../../git/attempt.ts'
 import { willFetch, withLateFailure } from '../../git/decide.ts'
 import { revisionOf } from '../../git/deployer.ts'
 import { ATTEMPTS_MAX } from '../../git/history/record.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { changing, linkOf } from './links.ts'
 import { linkStatus } from './status.ts'
 

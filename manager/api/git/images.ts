@@ -1,6 +1,6 @@
 import type { GitLink } from '../../../proto/index.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import type { ImageResolution } from '../service/resolve-images.ts'
 
 /**

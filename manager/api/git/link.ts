@@ -10,7 +10,7 @@ import {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { newSigningSecret } from '../../../services/format/standard-webhooks.ts'
@@ -18,7 +18,7 @@ import { givenWebhookSecret, nonTokenKind } from '../../../services/git/keys.ts'
 import { gitSecretsIn, mergeGitSecrets, NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { normalizeGitSpec } from '../../../services/git/spec.ts'
 import { parseGitUrl, splitHttpsUser } from '../../../services/git/url.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
 import { hostAccessOf } from '../../access/container-access.ts'
 import {
   authorizedSourceSecret,
@@ -29,13 +29,12 @@ import {
 import { type Principal, permissionsOf, userOf } from '../../access/principal.ts'
 import { withoutPreparation, withPin } from '../../git/attempt.ts'
 import { pinAfterChange } from '../../git/pin.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkSequence, failedPrecondition } from '../sequence.ts'
+import { checkSequence } from '../sequence.ts'
 import { type SshSetup, setUpSsh } from './ssh.ts'
 import { linkStatus } from './status.ts'
-import { servicesOf } from '../../workloads/revisions/stacks.ts'
+import { servicesOf } from '../../revisions/stacks.ts'
 
 const LINKS_MAX = 500
 
@@ -57,7 +56,6 @@ export async function linkGit(
   const { store, clock, random } = deps
   const ownSecret = givenWebhookSecret(request)
   const draftIn = (tx: ReadTx): LinkDraft => {
-    requireFeature(tx, 'gitLinks')
     const user = userOf(tx, caller, clock.now())
     const draft = draftOf(tx, user, request)
     requireLinkAccess(tx, user, draft, request.renewWebhookSecret || ownSecret !== '')

@@ -7,7 +7,7 @@ import type {
   SyncGitRequest,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { requireCommitChoice } from '../../access/git-links.ts'
 import { userOf } from '../../access/principal.ts'
@@ -16,9 +16,8 @@ import { requestedPin, resumedLink } from '../../git/pin.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { linkStatus } from './status.ts'
-import { disabledInDrill, isDrill } from '../../../services/model/drill.ts'
+import { disabledInDrill, isDrill } from '../../../services/node/drill.ts'
 import { withIgnoredErrors } from '../../git/migration-errors.ts'
 
 type Handler<Request = GitLinkRequest> = (
@@ -47,7 +46,7 @@ export const pollGit: Handler = async (deps, { stack }) =>
 export const syncGit = changing((tx, link, request: SyncGitRequest, nowMs, caller) => {
   const { stack, force } = request
   if (isDrill(tx)) throw disabledInDrill('Git links')
-  const pin = requestedPin(tx, link, request)
+  const pin = requestedPin(link, request)
   if (pin) requireCommitChoice(tx, userOf(tx, caller, nowMs), link)
   if (link.paused !== '' && !pin)
     throw failedPrecondition(

@@ -1,5 +1,5 @@
 // Pins an SSH server's host keys, and prepares a link's own key.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { GitLinkSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { parseGitUrl } from '../../../services/git/url.ts'
@@ -40,5 +40,5 @@ export async function setUpSsh(
 
 function fingerprintOf(key: string): string {
   const blob = Buffer.from(key.split(' ')[1] ?? '', 'base64')
-  return `SHA256:${createHash('sha256').update(blob).digest('base64').replace(/=+$/, '')}`
+  return `SHA256:${hash('sha256', blob, 'base64').replace(/=+$/, '')}`
 }

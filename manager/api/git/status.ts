@@ -2,18 +2,17 @@
 import { DeployState, type GitLink, type GitLinkStatus, GitState } from '../../../proto/index.ts'
 import { NO_GIT_SECRETS } from '../../../services/git/secrets.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { publicAttempt } from '../../git/attempt.ts'
 import { ROLLOUT_WAIT_MS, willFetch } from '../../git/decide.ts'
 import { runningMigration } from '../../git/migration.ts'
-import { canPin } from '../../git/pin.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { changedServices } from '../../workloads/stack/outcome/state.ts'
 import type { ControlDeps } from '../deps.ts'
-import { updateWait } from '../../../services/model/stored-waits.ts'
-import { waitText } from '../../../services/model/wait.ts'
+import { updateWait } from '../../../services/wait/stored.ts'
+import { waitText } from '../../../services/wait/wait.ts'
 import { linkWait } from './wait.ts'
-import { revisionsOf, servicesOf } from '../../workloads/revisions/stacks.ts'
+import { revisionsOf, servicesOf } from '../../revisions/stacks.ts'
 
 export function linkStatus(
   { gitLinks, clock }: ControlDeps,
@@ -48,7 +47,7 @@ export function linkStatus(
     changed: running && running === revisions.at(-1) ? changedServices(tx, running) : [],
     variables: Object.keys(variables).toSorted(),
     credentials: Object.entries(stored).flatMap(([name, value]) => (value === '' ? [] : name)),
-    syncsCommits: canPin(tx),
+    syncsCommits: true,
     webhookPath: `/api/git/${link.id}/webhook`,
   }
 }

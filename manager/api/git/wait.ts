@@ -1,11 +1,11 @@
 // What a Git link's deploy is waiting for.
 import { type GitLink, GitState, type Wait } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isRoutine } from '../../../services/model/wait.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isRoutine } from '../../../services/wait/wait.ts'
 import { serviceWaits } from '../../../services/status/waits.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { retryWait } from '../../../services/git/waits.ts'
-import { servicesOf } from '../../workloads/revisions/stacks.ts'
+import { servicesOf } from '../../revisions/stacks.ts'
 
 export function linkWait(tx: ReadTx, link: GitLink, nowMs: number): Wait | undefined {
   if (link.attempt?.state !== GitState.GIT_ROLLING_OUT) return retryWait(link)

@@ -11,15 +11,14 @@ import {
   type TracedPath,
   v1,
 } from '../../../proto/index.ts'
-import { StatusError, messageOf } from '../../../runtime/errors.ts'
+import { failedPrecondition, messageOf, StatusError } from '../../../runtime/errors.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { isTerminal, observedState, taskName } from '../../../services/model/task.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { isTerminal, observedState, taskName } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { queryNode } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
 import { resolveTask } from '../../state/resolve-task.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 // Network diagnostics that require querying the nodes. The results are not stored.
 

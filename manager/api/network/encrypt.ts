@@ -6,15 +6,14 @@ import {
   type Network,
   type NetworkSpec,
 } from '../../../proto/index.ts'
-import { objectError } from '../../../runtime/errors.ts'
-import { displayName } from '../../../services/model/object-names.ts'
+import { failedPrecondition, objectError } from '../../../runtime/errors.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
 import { IPV6_MTU_MIN, requiredLinkMtu } from '../../../services/net/mtu.ts'
 import { isAllocated, isOverlay } from '../../allocator/allocated.ts'
 import { mtuForLinks } from '../../allocator/networks.ts'
 import { requireUpgraded } from '../../state/peer-release.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { requireTunnels } from './tunnel-check.ts'
 
 /** The containers keep their bridge and MAC addresses, so VXLAN continues inside the tunnel. */

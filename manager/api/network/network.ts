@@ -9,7 +9,7 @@ import {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, specName } from '../../../services/model/object-names.ts'
+import { displayName, specName } from '../../../services/kinds/object-names.ts'
 import {
   hasProcess,
   isStandalone,
@@ -17,7 +17,7 @@ import {
   isDesired,
   observedState,
   taskName,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 import { checkFree, normalizeNetworkSpec, withSubnets } from '../../workloads/admission/network.ts'
 import { removeIdleIngressNetwork, usesIngress } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'

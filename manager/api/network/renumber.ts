@@ -9,10 +9,10 @@ import {
 } from '../../../proto/index.ts'
 import { objectError, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { isDesired } from '../../../services/model/task.ts'
-import { isPaused, isUpdating } from '../../../services/model/update.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
+import { isDesired } from '../../../services/task/task.ts'
+import { isPaused, isUpdating } from '../../../services/release/update.ts'
 import { formatCidr, parseCidr } from '../../../services/net/ip.ts'
 import { isEncrypting } from '../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
@@ -20,11 +20,10 @@ import { subnetCapacity } from '../../../services/net/usage.ts'
 import { isAllocated } from '../../allocator/allocated.ts'
 import { ingressNetwork, retiringNetwork } from '../../allocator/ingress.ts'
 import { allocateNetwork } from '../../allocator/networks.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { checkSubnets, normalizeNetworkSpec } from '../../workloads/admission/network.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkedPlanToken, type PlanFacts } from '../../../services/model/plan-token.ts'
+import { checkedPlanToken, type PlanFacts } from '../../../services/stack/plan-token.ts'
 
 export async function renumberIngress(
   deps: ControlDeps,
@@ -70,7 +69,6 @@ function restartFacts(tx: ReadTx, { id }: Network): PlanFacts {
 /** @throws StatusError if the ingress network cannot move to the subnet now */
 function replacementSpec(tx: ReadTx, old: Network, spec: NetworkSpec, subnet: string): NetworkSpec {
   const name = displayName(old)
-  requireFeature(tx, 'ingressRenumbering')
   const retiring = retiringNetwork(tx)
   if (retiring)
     throw objectError(

@@ -7,14 +7,13 @@ import {
   NodeState,
   v1,
 } from '../../../proto/index.ts'
-import { messageOf } from '../../../runtime/errors.ts'
+import { failedPrecondition, messageOf } from '../../../runtime/errors.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { sortedNodeNames } from '../../../services/model/broken-paths.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { sortedNodeNames } from '../../../services/net/broken-paths.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 import { peerOf } from '../../nodes/dispatcher/peers.ts'
 import { type NodeQueryDeps, queryNode } from '../../nodes/query-node.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 const PROBLEMS_MAX = 10
 

@@ -9,9 +9,10 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { newId } from '../../../runtime/random.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { ALL_STACKS } from '../../../services/model/permissions.ts'
-import { beginMove, cancelMove } from '../../data/volumes/move/request.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { ALL_STACKS } from '../../../services/permissions/permissions.ts'
+import { abortOperation } from '../../data/operation/volume-record.ts'
+import { beginMove } from '../../data/volumes/move/request.ts'
 import { movingWith } from '../../data/volumes/together.ts'
 import { type OutsideUsers, outsideUsers } from '../../data/volumes/outside-users.ts'
 import { ownerOf } from '../../state/owner.ts'
@@ -20,7 +21,7 @@ import type { DrainAccess } from '../../workloads/drain/dry-run.ts'
 import { type DrainPlan, planNodeDrain } from '../../workloads/drain/plan.ts'
 import { permissionObstacle, isMovingElsewhere } from '../../workloads/drain/volumes.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkedPlanToken, digestOf, type PlanFacts } from '../../../services/model/plan-token.ts'
+import { checkedPlanToken, digestOf, type PlanFacts } from '../../../services/stack/plan-token.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { spaceProblems } from '../volume/space.ts'
 
@@ -52,7 +53,6 @@ export async function planDrain(
 /**
  * Drains a node. If volumes must move first, this starts their moves and records the drain on the
  * node, and the leader completes it (see drainFinisher).
- * @throws StatusError FailedPrecondition if volumes must move and the cluster upgrade is unfinished
  */
 export async function drainNode(
   deps: ControlDeps,
@@ -117,7 +117,7 @@ function redirectOtherDrains(deps: ControlDeps, tx: Tx, node: Node, id: string):
       )
     if (arriving.length === 0 || permissionObstacle(access, arriving) !== '') continue
     for (const volume of arriving)
-      cancelMove(tx, volume, startedAtMs, `${nodeName(node)} is being drained`)
+      abortOperation(tx, volume, startedAtMs, `${nodeName(node)} is being drained`)
     const ids = new Set(arriving.map(volume => volume.id))
     const { groups } = planFor(deps, tx, other, { id: other.id, moveData: true })
     const cancelled = groups.filter(({ volumes }) => volumes.some(volume => ids.has(volume.id)))
@@ -133,7 +133,7 @@ function cancelDrain(deps: ControlDeps, tx: Tx, node: Node): void {
     const { move } = volume
     if (move?.fromNodeId !== node.id || move.restore) continue
     if ([volume, ...movingWith(tx, move)].every(each => access.allows('deploy', 'volume', each)))
-      cancelMove(tx, volume, deps.clock.now())
+      abortOperation(tx, volume, deps.clock.now())
   }
   tx.update('node', { ...node, drain: null })
 }

@@ -8,18 +8,19 @@ import {
   type NodeSpec,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { isConnected, nodeReference, runsEarlierRelease } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
+import { isConnected, nodeReference } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { isTerminal, observedState } from '../../../services/task/task.ts'
 import { validateNode } from '../../../services/spec/validate.ts'
-import { requireCompatibleRelease } from '../../nodes/role/earlier-release.ts'
+import { requireLogReader, requireSupportedPeer } from '../../state/peer-release.ts'
 import { describe } from '../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { leaveContainersOn } from '../../workloads/containers/leaving.ts'
 import type { ControlDeps } from '../deps.ts'
 import { withAvailability } from '../../data/slot-data.ts'
 import { checkQuorumWithout, otherManagers } from '../cluster/quorum.ts'
-import { checkSequence, readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
+import { checkSequence, readCommitted, requireSpec } from '../sequence.ts'
 
 /** How long a removed node's certificate stays on the revocation list after it expires. */
 const REVOKED_MARGIN_MS = 7 * 24 * 3_600_000
@@ -86,12 +87,11 @@ export async function updateNode(
       validateNode(spec, nodeName(node))
       const demoted = node.spec?.role === NodeRole.MANAGER && spec.role === NodeRole.WORKER
       if (demoted) checkQuorumWithout(node, tx.list('node'), deps.raft?.status().oneSuffices)
-      if (node.spec?.role === NodeRole.WORKER && spec.role === NodeRole.MANAGER)
-        requireCompatibleRelease(tx.cluster(), node.description?.logFormat ?? 0, {
-          name: describe('node', node),
-          remedy: 'promote it again',
-          keepsRestores: !runsEarlierRelease(node),
-        })
+      if (node.spec?.role === NodeRole.WORKER && spec.role === NodeRole.MANAGER) {
+        const candidate = { name: describe('node', node), remedy: 'promote it again' }
+        requireSupportedPeer(candidate.name, node.description)
+        requireLogReader(tx.cluster(), node.description?.logFormat ?? 0, candidate)
+      }
       tx.update('node', { ...withAvailability(node, spec.availability), spec }, { spec: true })
       return node.id
     },

@@ -5,7 +5,7 @@ import { resolveTask } from '../../state/resolve-task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { queryNode } from '../../nodes/query-node.ts'
 import type { ControlDeps } from '../deps.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
 
 /** For a longer time range, a service's removed tasks may have run on any node. */
 const RECENT_MS = 60_000
@@ -48,9 +48,12 @@ function queriesOf(
   const byNode = new Map<string, NodeUsageQuery>()
   const of = (nodeId: string): NodeUsageQuery => {
     const isDown = tx.get('node', nodeId)?.status?.state === NodeState.DOWN
-    const query = byNode.get(nodeId) ?? { taskIds: [], node: false, serviceId: '', isDown }
-    byNode.set(nodeId, query)
-    return query
+    return byNode.getOrInsertComputed(nodeId, () => ({
+      taskIds: [],
+      node: false,
+      serviceId: '',
+      isDown,
+    }))
   }
   for (const reference of nodes) of(tx.resolve('node', reference).id).node = true
   for (const reference of tasks) {

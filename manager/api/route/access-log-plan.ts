@@ -5,12 +5,11 @@ import {
   NodeState,
   type ReadAccessLogRequest,
 } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { addTo } from '../../../runtime/collections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { isConnected } from '../../../services/model/node.ts'
-import { ALL_STACKS, matches } from '../../../services/model/permissions.ts'
+import { isConnected } from '../../../services/node/node.ts'
+import { ALL_STACKS, matches } from '../../../services/permissions/permissions.ts'
 import { accessLogMode } from '../../../services/routes/settings.ts'
 import { logCutoffs } from '../../access/log-cutoffs.ts'
 import { userOf } from '../../access/principal.ts'
@@ -22,10 +21,10 @@ import { visibleRoutes } from './select.ts'
 const MODE_NOTICES = {
   all: [],
   errors: [
-    'successful requests are not being recorded; to record them, run: skein proxy update --access-log all',
+    'successful requests are not being recorded unless they are slow; to record all, run: skein proxy update --access-log all',
   ],
   off: [
-    'requests are not being recorded; to record failed ones, run: skein proxy update --access-log errors',
+    'requests are not being recorded; to record failed and slow ones, run: skein proxy update --access-log errors',
   ],
 } as const
 
@@ -74,23 +73,21 @@ export function isCurrentTask(tx: ReadTx, taskId: string, owners: readonly strin
 }
 
 function unavailableReason(node: Node | undefined): string | undefined {
-  if (!node || !isConnected(node))
-    return node?.status?.state === NodeState.DOWN ? 'the node is down' : 'the node is not connected'
-  return supports(node.description, 'accessLogs')
-    ? undefined
-    : 'the node runs an earlier release, which records none'
+  if (node && isConnected(node)) return undefined
+  return node?.status?.state === NodeState.DOWN ? 'the node is down' : 'the node is not connected'
 }
 
 export function accessLogNotices(
   tx: ReadTx,
-  { address }: ReadAccessLogRequest,
+  { address, slow }: ReadAccessLogRequest,
   caller: Caller,
   nowMs: number,
 ): readonly string[] {
   const isUnrouted =
     address !== '' && visibleRoutes(tx, { address, ownerIds: [] }, caller, nowMs).length === 0
+  const mode = accessLogMode(tx.cluster().spec?.proxy)
   return [
     ...(isUnrouted ? [`no route currently matches ${address.trim()}`] : []),
-    ...MODE_NOTICES[accessLogMode(tx.cluster().spec?.proxy)],
+    ...(slow && mode === 'errors' ? [] : MODE_NOTICES[mode]),
   ]
 }

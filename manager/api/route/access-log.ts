@@ -14,8 +14,8 @@ import { StatusError, hasCode, messageOf, toStatusError } from '../../../runtime
 import { newId } from '../../../runtime/random.ts'
 import { mergeByTime } from '../../../services/logs/merge.ts'
 import { lastMatches } from '../../../services/logs/search.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { taskName } from '../../../services/task/task.ts'
 import { requestFilter } from '../../../services/routes/request-filter.ts'
 import { parseRequestLine, timeUsOf } from '../../../services/routes/requests.ts'
 import { nodeLines } from '../../nodes/logbroker/node-lines.ts'
@@ -26,6 +26,7 @@ import {
   isCurrentTask,
   planAccessLog,
 } from './access-log-plan.ts'
+import { requireUpgraded } from '../../state/peer-release.ts'
 
 const MAX_TAIL = 10_000
 const MAX_TEXT = 4_096
@@ -93,6 +94,8 @@ class AccessLogReader {
     const { follow, untilMs } = untailed
     const startedMs = clock.now()
     validate(this.#request)
+    if (this.#request.slow)
+      store.view(tx => requireUpgraded(tx.list('node'), 'listing slow requests'))
     if (this.#positions.size === 0)
       for (const notice of store.view(tx =>
         accessLogNotices(tx, this.#request, this.#caller, startedMs),
@@ -157,7 +160,8 @@ class AccessLogReader {
       if (grant.cutoffs.length === 0) return yield* lines
       for await (const line of lines) {
         const { taskId } = parseRequestLine(Buffer.from(line.data).toString())
-        // What 0.4 has recorded may belong to an earlier stack with the name, whatever its time.
+        // Release 0.4 archived requests without their stack's creation time, so they may belong to
+        // an earlier stack of that name.
         if (line.isAfterCutoff || store.view(tx => isCurrentTask(tx, taskId, grant.owners)))
           yield line
         else

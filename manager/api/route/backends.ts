@@ -5,19 +5,19 @@ import {
   brokenPathRemedy,
   brokenPathText,
   pathsToTasks,
-} from '../../../services/model/broken-paths.ts'
-import { isLostNode, nodeReference } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
-import { isDesired, isRunnable, isServing } from '../../../services/model/task.ts'
-import { awaitsPorts, portsText } from '../../../services/model/listening.ts'
+} from '../../../services/net/broken-paths.ts'
+import { isLostNode, nodeReference } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { isFallbackTask } from '../../../services/task/withdrawal.ts'
+import { isDesired, isRunnable, isServing } from '../../../services/task/task.ts'
+import { awaitsPorts, portsText } from '../../../services/task/listening.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
-import type { RoutedWorkload } from '../../nodes/routes/claims.ts'
-import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
+import type { RoutedWorkload } from '../../routes/claims.ts'
+import type { ResolvedRoute } from '../../routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { closedPortProblem, doubtfulPortProblem, portOfTask, SET_PORT } from './ports.ts'
-import { checkpointInRollback } from '../../../services/model/checkpoint.ts'
+import { checkpointInRollback } from '../../../services/data/checkpoint.ts'
 
 const PATHS_MAX = 5
 

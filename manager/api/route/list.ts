@@ -7,7 +7,7 @@ import type {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { brokenPaths } from '../../../services/model/broken-paths.ts'
+import { brokenPaths } from '../../../services/net/broken-paths.ts'
 import { wantedCertificates } from '../../certificates/wanted.ts'
 import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { ReadTx } from '../../state/store/types.ts'

@@ -3,10 +3,9 @@ import { type Node, NodeState, type RouteNodeStatus } from '../../../proto/index
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { parseConstraint } from '../../../services/constraint/parse.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { isConnected } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { isConnected } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { isTooOld } from '../../../proto/log-format.ts'
 
 type NodeVerdict = Pick<RouteNodeStatus, 'state' | 'problem' | 'next'>
 
@@ -29,7 +28,6 @@ export function nodeStatuses(tx: ReadTx): readonly RouteNodeStatus[] {
 }
 
 function verdictOf(node: Node): NodeVerdict {
-  const { proxy, skeinVersion } = node.description ?? {}
   if (!isConnected(node) || node.status?.state === NodeState.SUSPECT)
     return {
       state: 'disconnected',
@@ -37,13 +35,7 @@ function verdictOf(node: Node): NodeVerdict {
         'it is not connected; if its proxy is running, it serves the routes that it last received',
       next: `skein node inspect --pretty ${nodeName(node)}`,
     }
-  if (isTooOld(node.description))
-    return {
-      state: 'outdated',
-      problem: `it runs Skein ${skeinVersion || 'of an unknown version'}, which cannot serve routes`,
-      next: 'skein upgrade',
-    }
-  const { running = false, problem = '', next = '' } = proxy ?? {}
+  const { running = false, problem = '', next = '' } = node.description?.proxy ?? {}
   if (running) return { state: 'serving', problem, next }
   if (problem !== '') return { state: 'failed', problem, next }
   return { state: 'starting', problem: 'its proxy has not started yet', next: '' }

@@ -1,12 +1,12 @@
 // Finds problems with the container port to which a route forwards requests.
 import type { Node, RouteProblem, Task, WebRoute } from '../../../proto/index.ts'
-import { closedPortsText, portsText } from '../../../services/model/listening.ts'
-import { taskLabel } from '../../../services/model/task.ts'
+import { closedPortsText, portsText } from '../../../services/task/listening.ts'
+import { taskLabel } from '../../../services/task/task.ts'
 import { isUnlikelyHttpPort, portlessRouteIds } from '../../../services/routes/derive.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { onlyExposedPort, serverPort } from '../../../services/routes/servers.ts'
-import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
-import { labelsOf } from '../../nodes/routes/middleware-definitions.ts'
+import type { ResolvedRoute } from '../../routes/entries.ts'
+import { labelsOf } from '../../routes/middleware-definitions.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 export const SET_PORT = "set the route's port to the one on which the application serves HTTP"

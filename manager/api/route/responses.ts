@@ -1,9 +1,9 @@
 // Detects a route whose tasks fail every request, or far more than usual, from proxy counters.
 import type { ErrorSurge, RouteCounters, RouteProblem, RouteStatus } from '../../../proto/index.ts'
-import { portsText } from '../../../services/model/listening.ts'
-import { isDesired, isServing } from '../../../services/model/task.ts'
+import { portsText } from '../../../services/task/listening.ts'
+import { isDesired, isServing } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { hasMoreServerErrors } from '../../workloads/rollout/responses.ts'
+import { hasMoreServerErrors } from '../../../services/release/traffic.ts'
 import { FORWARD_AUTH_FEATURE } from './status.ts'
 
 const MIN_FAILURES = 3

@@ -4,7 +4,7 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { routesAt } from '../../../services/routes/lookup.ts'
 import { userOf } from '../../access/principal.ts'
 import { mayView } from '../../access/response-filter.ts'
-import { type ResolvedRoute, resolveRoutes } from '../../nodes/routes/entries.ts'
+import { type ResolvedRoute, resolveRoutes } from '../../routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 const OWNERS_MAX = 10_000

@@ -8,20 +8,20 @@ import {
   RouteTls,
   type WebRoute,
 } from '../../../proto/index.ts'
-import type { BrokenPath } from '../../../services/model/broken-paths.ts'
-import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { isUpdating } from '../../../services/model/update.ts'
-import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import type { BrokenPath } from '../../../services/net/broken-paths.ts'
+import { isRolloutHeld } from '../../../services/release/rollout.ts'
+import { isUpdating } from '../../../services/release/update.ts'
+import { outgoingSpec } from '../../../services/release/working-revision.ts'
 import { isPrivateName } from '../../../services/routes/private-names.ts'
 import { routeUrl } from '../../../services/routes/url.ts'
 import type { WantedCertificate } from '../../certificates/wanted.ts'
-import type { ResolvedRoute } from '../../nodes/routes/entries.ts'
+import type { ResolvedRoute } from '../../routes/entries.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { type RouteBackends, authFailure, backendsOf, pathProblems } from './backends.ts'
-import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
-import { serviceClaim } from '../../nodes/routes/claims.ts'
-import { routeMoveText } from '../../nodes/routes/moves.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { sharedMiddlewareWarnings } from '../../routes/middlewares.ts'
+import { serviceClaim } from '../../routes/claims.ts'
+import { routeMoveText } from '../../routes/moves.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 
 export const FORWARD_AUTH_FEATURE = 'forward auth'
 
@@ -96,7 +96,7 @@ function moveProblems(
 /** Returns the problem that all routes have if no node serves them. */
 export function nodeProblemOf(nodes: readonly RouteNodeStatus[]): RouteProblem | undefined {
   if (nodes.some(({ state }) => state === 'serving')) return undefined
-  const [node] = ['starting', 'failed', 'outdated', 'disconnected'].flatMap(
+  const [node] = ['starting', 'failed', 'disconnected'].flatMap(
     state => nodes.find(each => each.state === state) ?? [],
   )
   const cause = node ? `on ${node.name}, ${node.problem}` : "none matches the proxy's constraints"

@@ -1,5 +1,6 @@
 // What the creation or update of a single service means for data. A deploy has its own pipeline.
 import type { Service } from '../../../proto/index.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { droppedVolumeWarnings, imageVolumeWarnings } from '../../data/image-volumes.ts'
 import { awaitDownNodes } from '../../data/paths/unchecked.ts'
 import { acceptRisks } from '../../data/risks.ts'
@@ -31,8 +32,8 @@ export function admitServiceData(
   const command = !before
     ? 'skein service create --force IMAGE'
     : rollback
-      ? 'skein service update --rollback --force SERVICE'
-      : 'skein service update --force SERVICE'
+      ? `skein service update --rollback --force ${nameOf(before)}`
+      : `skein service update --force ${nameOf(before)}`
   const bypassed = before ? imageVolumeWarnings(tx, before, images) : []
   const dropped = before ? droppedVolumeWarnings(tx, before, images) : []
   const accepted = [

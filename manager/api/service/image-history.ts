@@ -4,14 +4,15 @@
 import type { RecordedImage, Revision, Service } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { stackImageName, stacksOfImage } from '../../../services/docker/images/stack-names.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
 import {
   isKnownVersion,
-  referenceOf,
   versionOf,
   otherImagePin,
 } from '../../../services/docker/images/version.ts'
-import { holdsDatabase, runsDatabase, storedRecords } from '../../../services/model/databases.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { holdsDatabase, runsDatabase, storedRecords } from '../../../services/data/databases.ts'
+import { promotionOf } from '../../../services/image/promoted-images.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { shortName } from '../../../services/spec/image.ts'
 import { nodesWithEngine } from '../../nodes/engines/engine-query.ts'
 import { type ImagePin, imageOf, isPinned } from '../../nodes/engines/image-id.ts'
@@ -63,6 +64,8 @@ export function objectionTo(
       `the service is a database, and a newer ${name} may not be compatible with its data`,
     )
   if (!isNamed) {
+    const promoted = current.digest === '' ? promotionOf(service, current) : undefined
+    if (promoted) return kept(`it was promoted from stack ${promoted.stack}`)
     if (hasRun || (isBuild && isIncomplete && taggedAtMs < pinnedAtMs(tx, service)))
       return kept(`${name} refers to a version that was rolled back or is older`)
     if (pin.digest === '' && isForeignBuild(tx, service, pin, tags))

@@ -1,13 +1,14 @@
 import { make } from '../../../proto/codec.ts'
 import { Overlap, type Service, v1 } from '../../../proto/index.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
 import { beginRun, QUEUE_MAX } from '../../workloads/schedules/runs.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { changeService } from './rollout.ts'
 import { requireChangeable } from '../../workloads/admission/service.ts'
-import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
+import { withoutIgnoredErrors } from '../../../services/release/migrations.ts'
+import { requireManualRuns } from '../../../services/schedule/manual.ts'
 
 /**
  * Starts a job run. If another run is in progress, the schedule's `overlap` policy applies.
@@ -29,6 +30,7 @@ function withRequestedRun(service: Service, nowMs: number): Service {
   const name = specName(spec) || service.id
   if (!spec || !isJob(spec))
     throw failedPrecondition(`service ${name} is a long-running service, not a job`)
+  requireManualRuns(spec)
   if (service.stopped) throw failedPrecondition(`job ${name} is stopped; start its stack first`)
   const overlap = spec.schedule?.overlap ?? Overlap.OVERLAP_SKIP
   if (!runs?.current || overlap === Overlap.OVERLAP_REPLACE)

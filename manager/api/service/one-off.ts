@@ -9,12 +9,11 @@ import type {
   WaitOneOffResponse,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
 import { validateService } from '../../../services/spec/validate.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { newService } from '../../workloads/admission/service.ts'
 import {
@@ -27,8 +26,8 @@ import { placeOf } from '../../state/slot-place.ts'
 import { oneOffStatus } from '../../workloads/one-off/status.ts'
 import { deleteService } from '../../state/delete-service.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
+import { requireManualRuns } from '../../../services/schedule/manual.ts'
 
 /** For each stack, the number of commands that can run, and the number of results that are kept. */
 const PER_STACK_MAX = 20
@@ -43,7 +42,6 @@ export async function createOneOff(
   const id = newId(deps.random)
   return deps.store.update(tx => {
     const service = tx.resolve('service', request.id)
-    requireFeature(tx, 'oneOffCommands')
     // A service whose first rollout is waiting or has failed has only its new spec.
     const spec = effectiveService(service).spec ?? service.spec
     const parent = tx.get('service', service.rollout?.hookOf ?? '')
@@ -51,6 +49,7 @@ export async function createOneOff(
       throw failedPrecondition(
         `${nameOf(service)} runs a command for another service; run: skein run ${nameOf(parent)} COMMAND`,
       )
+    requireManualRuns(spec)
     const nowMs = deps.clock.now()
     const place = placeOf(tx, service, spec, request.slot)
     const job = oneOffJob(service, spec, request, { id, nowMs, place })

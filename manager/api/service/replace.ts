@@ -1,31 +1,27 @@
 import {
-  MountType,
   type ReplaceSlotRequest,
   type ReplaceSlotResponse,
   type Service,
   TaskState,
   type Volume,
 } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { boundDirectory } from '../../../services/model/bound-volume.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
-import { isLostNode } from '../../../services/model/node.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { FILE_LABEL } from '../../../services/model/project-path.ts'
-import { byAge, isActive, isDesired, taskName } from '../../../services/model/task.ts'
+import { claimsOf } from '../../../services/data/task-claims.ts'
+import { boundDirectory } from '../../../services/data/bound-volume.ts'
+import { isLostNode } from '../../../services/node/node.ts'
+import { nameOf, nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { FILE_LABEL } from '../../../services/project/project-path.ts'
+import { byAge, isActive, isDesired, taskName } from '../../../services/task/task.ts'
 import { abandonData, newHomeObstacle, pathBackups } from '../../data/lost/abandon.ts'
 import { type LostSlotData, lostDataOf, sharedPart } from '../../data/lost/slot-data.ts'
-import { expandedMounts } from '../../data/volumes/mounted.ts'
 import { lastBackupMs, restoreCommand } from '../../data/volumes/restore/lost-home.ts'
 import { stopTask } from '../../gate/stop.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
-import { followerOf } from '../../workloads/scheduler/data-groups/followers.ts'
+import { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
+import { followerOf } from '../../scheduler/data-groups/followers.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkedPlanToken } from '../../../services/model/plan-token.ts'
-import { failedPrecondition } from '../sequence.ts'
+import { checkedPlanToken } from '../../../services/stack/plan-token.ts'
 
 /**
  * Gives up the data that a slot has on a lost node, so that the slot starts empty on another node.
@@ -47,7 +43,6 @@ export function replaceSlot(
         'PermissionDenied',
         `permission denied: replacing the host paths of ${taskName(task)} requires the "host" permission`,
       )
-    requireFeature(tx, 'dataIds')
     requireReplaceable(tx, lost)
     const [nodeId, nowMs] = [newHome(deps, tx, lost), deps.clock.now()]
     const plan = {
@@ -126,10 +121,10 @@ function requireReplaceable(tx: ReadTx, lost: LostSlotData): void {
 function newHome(deps: ControlDeps, tx: ReadTx, lost: LostSlotData): string {
   const follower = followerOf(tx, lost.task, true)
   const { spec } = follower.task
-  const mounts = expandedMounts(follower.task).filter(
-    ({ type, source }) =>
-      type !== MountType.BIND || !lost.paths.some(({ path }) => path === normalPath(source)),
-  )
+  const lostSources = claimsOf(follower.task)
+    .filter(claim => lost.paths.some(({ path }) => path === claim.path))
+    .map(({ declaredSource }) => declaredSource)
+  const mounts = spec?.container?.mounts.filter(({ source }) => !lostSources.includes(source)) ?? []
   const freed = spec?.container ? { ...spec, container: { ...spec.container, mounts } } : spec
   const planner = new DestinationPlanner(tx, deps.clock.now(), deps.addresses?.())
   const { nodeId, problem } = planner.choose({

@@ -1,11 +1,6 @@
 // Collects the information that determines which image a new revision runs.
 // @see docs/design/images.md
-import {
-  type ImageVersion,
-  NodeRole,
-  type Service,
-  type ServiceSpec,
-} from '../../../proto/index.ts'
+import type { ImageVersion, Service, ServiceSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import {
   isKnownVersion,
@@ -24,19 +19,19 @@ import {
   volumeTargetsOf,
 } from '../../../services/docker/images/content.ts'
 import { isRateLimitMessage } from '../../../services/docker/images/rate-limits.ts'
-import { runsEarlierRelease } from '../../../services/model/node.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import {
   type ImagePlatform,
   needsEmulation,
   nodePlatform,
   parsePlatform,
   runsNatively,
-} from '../../../services/model/platform.ts'
-import { ALL_STACKS } from '../../../services/model/permissions.ts'
+} from '../../../services/image/platform.ts'
+import { ALL_STACKS } from '../../../services/permissions/permissions.ts'
 import { credentialsOf } from '../../../services/spec/credentials.ts'
 import { isImageReference, repositoryOf, shortName, withTag } from '../../../services/spec/image.ts'
 import {
+  type ImagePin,
   NO_PIN,
   type ResolvedImage,
   type ResolvedImages,
@@ -62,7 +57,7 @@ import { mountedAtMs, objectionTo, pinnedAtMs } from './image-history.ts'
 import { compareWithHistory, distinguished } from './twin-images.ts'
 
 /** How long an unresponsive node that is not yet marked as down delays a request. */
-const NODE_LIMIT_MS = 1_000
+export const NODE_LIMIT_MS = 1_000
 /** Timeout for the second search for a deploy's own build, without which the deploy fails. */
 const BUILD_LIMIT_MS = 5_000
 /** Overall timeout for the queries of one request, measured from the start of the request. */
@@ -82,6 +77,18 @@ export interface DeployBuilds {
   readonly ids: ReadonlyMap<string, string>
   /** See DeployStackRequest.declared_images. */
   readonly declaredNames: ReadonlyMap<string, string>
+  /** See DeployStackRequest.kept_builds. */
+  readonly kept?: ReadonlySet<string>
+  /** A dry run has not given the images their names. */
+  readonly isDryRun?: boolean
+  /** The images that need no resolution, by service name and then by their name in its spec. */
+  readonly promoted?: ReadonlyMap<string, ReadonlyMap<string, InspectedPin>>
+}
+
+export interface InspectedPin {
+  readonly pin: ImagePin
+  /** Undefined if no node has reported the image. */
+  readonly image: InspectedImage | undefined
 }
 
 export interface ImageResolution {
@@ -142,8 +149,7 @@ export async function resolveImages(
  */
 export function requireBuiltImages(
   { missing }: ImageResolution,
-  { ids, declaredNames }: DeployBuilds,
-  isDryRun: boolean,
+  { ids, declaredNames, isDryRun }: DeployBuilds,
 ): void {
   for (const [name, reason] of missing)
     if (ids.has(shortName(name)) || (!isDryRun && declaredNames.has(shortName(name))))
@@ -162,8 +168,11 @@ class ImageResolver {
   readonly #deps: ControlDeps & AgentStreamDeps
   readonly #scope: ImageScope
   readonly #isNamed: boolean
+  readonly #isDryRun: boolean
   readonly #built: ReadonlyMap<string, string>
   readonly #declaredNames: ReadonlyMap<string, string>
+  readonly #kept: ReadonlySet<string>
+  readonly #promoted: DeployBuilds['promoted']
   readonly #deadlineMs: number
   readonly #onNodes = new Map<string, Promise<readonly FoundImage[]>>()
   readonly #inRegistry = new Map<string, Promise<RegistryResult>>()
@@ -172,9 +181,12 @@ class ImageResolver {
     deps: ControlDeps & AgentStreamDeps,
     scope: ImageScope,
     isNamed: boolean,
-    { ids, declaredNames }: DeployBuilds,
+    { ids, declaredNames, isDryRun = false, promoted, kept = new Set() }: DeployBuilds,
   ) {
+    this.#isDryRun = isDryRun
+    this.#promoted = promoted
     this.#built = ids
+    this.#kept = kept
     this.#declaredNames = declaredNames
     this.#isNamed = isNamed
     this.#deps = deps
@@ -191,20 +203,26 @@ class ImageResolver {
       service?.spec && !isKnownVersion(versionOf(service.spec.task?.container))
         ? runningImages(this.#deps, service.id, imageOf(service.spec))
         : undefined
+    const promoted = this.#promoted?.get(specName(spec))?.get(imageOf(spec))
     const [pin, mounted, running] = await Promise.all([
-      this.#pin(keepCredentials(spec, service), service, unpinned),
+      promoted?.pin ??
+        this.#keptPin(spec, service) ??
+        this.#pin(keepCredentials(spec, service), service, unpinned),
       this.#pinMounts(keepCredentials(spec, service), service),
       unpinned,
     ])
     const nodes = this.#deps.store.view(tx => tx.list('node'))
     const isEmulated = needsEmulation(nodes, pin?.platforms ?? [])
-    const found = (await this.#onNodes.get(imageOf(spec))) ?? []
-    const volumeTargets = found.flatMap(({ json }) => volumeTargetsOf(json as InspectedImage))
+    const found = promoted ? [] : ((await this.#onNodes.get(imageOf(spec))) ?? [])
+    const images = promoted
+      ? [promoted.image]
+      : found.map(({ json }) => json as InspectedImage | undefined)
+    const volumeTargets = images.flatMap(image => (image ? volumeTargetsOf(image) : []))
     const local = nodeImageOf(imageOf(spec), found)
     // The nodes' image of that name may be older than the registry's.
-    const pinned = found
-      .map(({ json }) => json as InspectedImage | undefined)
-      .find(image => image && (imageOf(spec).includes('@') || (pin && image.Id === pin.id)))
+    const pinned =
+      promoted?.image ??
+      images.find(image => image && (imageOf(spec).includes('@') || (pin && image.Id === pin.id)))
     const history =
       service &&
       local &&
@@ -221,6 +239,18 @@ class ImageResolver {
     }
   }
 
+  /** A pushed build runs under its declared name. */
+  #keptPin(spec: ServiceSpec, service: Service | undefined): ImagePin | undefined {
+    const name = shortName(imageOf(spec))
+    const container = service?.spec?.task?.container
+    if (!container || !this.#kept.has(name)) return undefined
+    const stored = shortName(container.image.split('@')[0] ?? '')
+    const version = versionOf(container)
+    return [name, this.#declaredNames.get(name)].includes(stored) && isKnownVersion(version)
+      ? { ...version, platforms: container.imagePlatforms }
+      : undefined
+  }
+
   async #pinMounts(
     spec: ServiceSpec,
     service: Service | undefined,
@@ -230,7 +260,9 @@ class ImageResolver {
       const { image } = container
       if (!spec.task || image === imageOf(spec) || image.includes('@') || !isImageReference(image))
         continue
-      const pin = await this.#pinMount({ ...spec, task: { ...spec.task, container } }, service)
+      const pin =
+        this.#promoted?.get(specName(spec))?.get(image)?.pin ??
+        (await this.#pinMount({ ...spec, task: { ...spec.task, container } }, service))
       if (pin) pins.set(image, pin)
     }
     return pins
@@ -248,11 +280,7 @@ class ImageResolver {
     const name = imageOf(spec)
     const current = otherImagePin(service?.spec?.task?.container, name)
     const hasPin = current !== undefined && isKnownVersion(current)
-    // An earlier leader would drop the pin from the tasks, which would later be replaced for that.
-    const managers = store
-      .view(tx => tx.list('node'))
-      .filter(({ role }) => role === NodeRole.MANAGER)
-    if (!hasPin && managers.some(runsEarlierRelease)) return undefined
+    if (hasPin && this.#kept.has(shortName(name))) return undefined
     const isBuilt = this.#built.has(shortName(name))
     if (!isBuilt && current && !(hasPin && this.#isNamed && this.#scope !== 'builds'))
       return undefined
@@ -392,7 +420,7 @@ class ImageResolver {
 
   /** Only a user who may give any name to any image can deploy one that does not have the name. */
   async #findBuild(name: string, id: string): Promise<readonly FoundImage[]> {
-    const mayRename = this.#deps.permits?.('images', ALL_STACKS) ?? true
+    const mayRename = this.#isDryRun || (this.#deps.permits?.('images', ALL_STACKS) ?? true)
     const reference = mayRename && /^sha256:[0-9a-f]{64}$/.test(id) ? id : name
     const found = await inspectImageOnAllNodes(this.#deps, reference, { limitMs: BUILD_LIMIT_MS })
     return found.filter(({ json }) => (json as InspectedImage | undefined)?.Id === id)
@@ -421,9 +449,7 @@ function forPlatform(found: readonly FoundImage[], platform: string): readonly F
 }
 
 function shared<T>(results: Map<string, T>, key: string, compute: () => T): T {
-  const result = results.get(key) ?? compute()
-  results.set(key, result)
-  return result
+  return results.getOrInsertComputed(key, compute)
 }
 
 /**

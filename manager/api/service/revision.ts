@@ -1,18 +1,13 @@
 import type { ListRevisionsResponse, Revision } from '../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { servingText } from '../../../services/model/serving-text.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { servingText } from '../../../services/release/serving-text.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { defaultRollbackTarget } from '../../workloads/admission/revision.ts'
-import {
-  historyOf,
-  revisionId,
-  specVersionOf,
-  storeHistory,
-} from '../../workloads/revisions/history.ts'
+import { historyOf, revisionId, specVersionOf, storeHistory } from '../../revisions/history.ts'
 import type { ControlDeps } from '../deps.ts'
 import { readCommitted } from '../sequence.ts'
-import { serviceUndoCommand } from '../../workloads/checkpoints/advice.ts'
+import { serviceUndoCommand } from '../../data/checkpoints/advice.ts'
 
 /** Lists the retained revisions of a service, oldest first. */
 export async function listRevisions(

@@ -10,7 +10,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { redact } from '../../../services/kinds/redact.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
 import { discoverMountedData } from '../../workloads/admission/data.ts'
-import { imageOf, withPinOf } from '../../nodes/engines/image-id.ts'
+import { imageOf, withPinOf, withStoredImageName } from '../../nodes/engines/image-id.ts'
 import { checkJoined } from '../../workloads/admission/joined.ts'
 import { checkOrder } from '../../workloads/admission/order.ts'
 import { resolveReferences } from '../../workloads/admission/references.ts'
@@ -21,9 +21,9 @@ import {
   withHiddenValues,
   admitServiceUpdate,
 } from '../../workloads/admission/service.ts'
-import { ownerOf } from '../../state/owner.ts'
+import { isDeployedFromFile, ownerOf } from '../../state/owner.ts'
 import type { Tx } from '../../state/store/types.ts'
-import { saveService } from '../../workloads/revisions/history.ts'
+import { saveService } from '../../revisions/history.ts'
 import { deleteKeepingData } from '../../state/delete-service.ts'
 import { setAsideNotes } from '../../state/left-volumes.ts'
 import {
@@ -31,9 +31,9 @@ import {
   rollbackSpec,
   rolledBack,
 } from '../../workloads/admission/revision.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { pauseLink, renewPause } from '../../git/stack-changes.ts'
-import { noCheckpointWarnings } from '../../workloads/checkpoints/warnings.ts'
+import { noCheckpointWarnings } from '../../data/checkpoints/warnings.ts'
 import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { withMovedRoutes } from '../../workloads/stack/handover/routes.ts'
 import { requireNoRemoval } from '../../workloads/stack/lifecycle/removal.ts'
@@ -49,12 +49,12 @@ import { serviceWarnings } from './warnings.ts'
 import { checkServiceRoutes } from '../../workloads/admission/route-checks.ts'
 import { grownReplicas, mountChangeWarnings } from '../../data/mount-changes.ts'
 import { autoscaleWarnings, withStoredAutoscale } from '../../workloads/admission/autoscale.ts'
-import { withChosenOrders } from '../../../services/spec/default-order.ts'
+import { withChosenOrders, withKeptRollbackOrder } from '../../../services/spec/default-order.ts'
 import { quorumWarnings } from '../../workloads/stack/groups/checks.ts'
 import { layoutNotices } from '../../data/volumes/layout-notices.ts'
 import { attachmentWarnings } from '../../workloads/stack/services/lost-peers.ts'
 import { reserveNamesAfter } from '../../workloads/stack/networks/reserved-names.ts'
-import { mayBeInGroup, groupOf } from '../../../services/model/group.ts'
+import { mayBeInGroup, groupOf } from '../../../services/group/group.ts'
 import { restoreFilesOf } from '../../workloads/rollout/returning-files.ts'
 import { keepGroups } from '../../workloads/stack/groups/kept-groups.ts'
 import { withDockerRequest } from '../../../services/docker/swarm/omitted-fields.ts'
@@ -62,6 +62,7 @@ import {
   withPortAddresses,
   withUpdatedPortAddresses,
 } from '../../workloads/admission/port-addresses.ts'
+import { sharedDataAnnouncement } from '../../workloads/admission/shared-data.ts'
 
 interface ServiceResponse {
   readonly service: Service
@@ -125,12 +126,9 @@ export async function updateService(
 ): Promise<ServiceResponse & { readonly dataWarnings: readonly string[] }> {
   const message = requireValidMessage(request.message)
   const stored = () => deps.store.view(tx => tx.resolve('service', request.id).spec)
-  const requested = request.rollback
-    ? undefined
-    : normalizeServiceSpec(
-        withStoredAutoscale(requireSpec(request.spec, `service ${request.id}`), stored()),
-        stored(),
-      )
+  const sent = request.rollback ? undefined : requireSpec(request.spec, `service ${request.id}`)
+  const given = sent && request.dockerRequest ? withStoredImageName(sent, stored()) : sent
+  const requested = given && normalizeServiceSpec(withStoredAutoscale(given, stored()), stored())
   const { images, warnings, retain } = requested
     ? await imagesFor(deps, request, requested)
     : UNRESOLVED
@@ -154,6 +152,7 @@ export async function updateService(
           nowMs,
           images,
           message,
+          announces: !isDeployedFromFile(tx, service),
         })
       : rolledBack(tx, service, request, { nowMs, message })
     const moves = next
@@ -188,6 +187,7 @@ export async function updateService(
     ]
     const dataWarnings = [
       ...accepted,
+      ...sharedDataAnnouncement(service.spec, next?.spec),
       ...mountChangeWarnings(tx, service),
       ...quorumWarnings(tx, group?.services ?? []),
     ]
@@ -241,7 +241,8 @@ async function imagesFor(
     const resolved = resolveReferences(tx, withHiddenValues(tx, requested, before))
     const kept = withPinOf(before, keepCredentials(withChosenOrders(resolved, before), service))
     // `docker service update --image` with the current name sends nothing but an unchanged spec.
-    if (equal(before, kept)) return request.dockerRequest ? 'builds' : undefined
+    if (equal(before, withKeptRollbackOrder(kept, before)))
+      return request.dockerRequest ? 'builds' : undefined
     if (!replacesTasks(before, kept)) return undefined
     if (kept.task?.container?.pull?.policy === 'always') return 'registry'
     return isForced ? 'nodes' : 'none'

@@ -10,9 +10,10 @@ import {
   mayMatchContent,
 } from '../../../services/docker/images/content.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
-import { referenceOf, versionOf } from '../../../services/docker/images/version.ts'
-import { recordedContents } from '../../../services/model/recorded-images.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
+import { versionOf } from '../../../services/docker/images/version.ts'
+import { recordedContents } from '../../../services/image/recorded-images.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 import type { NodeImage } from '../../nodes/engines/choose-image.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { findCopies } from '../../nodes/engines/locate-image.ts'

@@ -10,27 +10,29 @@ import { messageOf } from '../../../runtime/errors.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { matchesAll } from '../../../services/constraint/match.ts'
 import { parseConstraint, parseLabelDescriptor } from '../../../services/constraint/parse.ts'
-import { platformCheck, requiredPlatforms } from '../../../services/model/platform.ts'
-import { maxReplicas } from '../../../services/model/service.ts'
+import { platformCheck, requiredPlatforms } from '../../../services/image/platform.ts'
+import { maxReplicas } from '../../../services/service/service.ts'
 import { portText } from '../../../services/format/ports.ts'
-import { addressesOf, bindsAllAddresses } from '../../../services/model/port.ts'
+import { addressesOf, bindsAllAddresses } from '../../../services/net/port.ts'
 import { directoryAdvice } from '../../data/volumes/directories/advice.ts'
 import { overlaps, parseCidr } from '../../../services/net/ip.ts'
 import { traefikRoutes } from '../../../services/routes/labels/traefik.ts'
-import { labelsOf } from '../../nodes/routes/middleware-definitions.ts'
+import { labelsOf } from '../../routes/middleware-definitions.ts'
 import { takenByRoute } from '../../allocator/subnet.ts'
 import { pathAdvice } from '../../data/paths/advice.ts'
-import { splitAdvice } from '../../workloads/scheduler/data-groups/advice.ts'
+import { splitAdvice } from '../../scheduler/data-groups/advice.ts'
+import { cloneOf } from '../../state/copies.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { volumeAdvice } from '../../data/volumes/advice.ts'
 import { layoutNotices } from '../../data/volumes/layout-notices.ts'
-import { sharedMiddlewareWarnings } from '../../nodes/routes/middlewares.ts'
+import { sharedMiddlewareWarnings } from '../../routes/middlewares.ts'
 import { hasExpectedOwner } from '../../state/name-binding.ts'
 import { storedOwner } from '../../state/owner.ts'
-import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { SERVICE_SPEC } from '../../../services/permissions/specs.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { unfencedWarnings } from '../../data/unfenced.ts'
 import { formatNanoCpus } from '../../../services/resource/parse.ts'
+import { stackOf } from '../../workloads/stack/model/labels.ts'
 import { tagWarnings } from '../../../services/spec/tag-warnings.ts'
 
 /**
@@ -42,8 +44,10 @@ const LOOPBACK = parseCidr('127.0.0.0/8')
 /** Returns one warning for each setting that is valid but probably unintended. */
 export function serviceWarnings(tx: ReadTx, service: Service): readonly string[] {
   if (!service.spec?.task) return []
+  const stack = stackOf(service)
   return [
-    ...tagWarnings(service.spec),
+    // A copy runs its source's builds under the source's names for them.
+    ...(cloneOf(tx, stack) ? [] : tagWarnings(service.spec, stack)),
     ...clusterWarnings(tx, service),
     ...layoutNotices(tx, service),
     ...splitAdvice(tx, service),

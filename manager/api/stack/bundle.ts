@@ -1,12 +1,10 @@
 import type { PutBundleRequest, PutBundleResponse } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
-import { requireValidIndex } from '../../../services/model/bundle-transfer.ts'
-import { BUNDLE_LIMITS } from '../../../services/model/bundle.ts'
-import { checkObjectName } from '../../../services/model/names.ts'
-import type { BundleUploads } from '../../nodes/content/uploads.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
+import { requireValidIndex } from '../../../services/project/bundle-transfer.ts'
+import { BUNDLE_LIMITS } from '../../../services/project/bundle.ts'
+import { checkObjectName } from '../../../services/kinds/names.ts'
+import type { BundleUploads } from '../../images/uploads.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 /** Stores part of a bundle on a node. Nothing is written to the cluster state. */
 export async function putBundle(
@@ -23,7 +21,6 @@ export async function putBundle(
       'InvalidArgument',
       `project files are limited to ${maxChunks} chunks of ${chunkBytes} bytes`,
     )
-  deps.store.view(tx => requireFeature(tx, 'bundles'))
   const { openStream } = deps
   if (!openStream) throw failedPrecondition('this manager cannot send project files to nodes')
   return uploads.put({ ...deps, openStream }, request)

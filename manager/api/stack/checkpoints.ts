@@ -9,31 +9,31 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { isBusy, isSetAside } from '../../../services/model/checkpoint.ts'
+import { isBusy, isSetAside } from '../../../services/data/checkpoint.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { stackData } from '../../workloads/checkpoints/coverage.ts'
+import { stackData } from '../../data/checkpoints/coverage.ts'
 import {
   deleteCheckpoint,
   requireNoRollback,
   resolveCheckpoint,
   withNodeNames,
-} from '../../workloads/checkpoints/records.ts'
-import { defaultCheckpoint } from '../../workloads/checkpoints/retention.ts'
-import { beginCheckpoint } from '../../workloads/checkpoints/take.ts'
-import { restoreObstacle } from '../../workloads/checkpoints/targets.ts'
-import { partsOf } from '../../workloads/revisions/stacks.ts'
+} from '../../data/checkpoints/records.ts'
+import { defaultCheckpoint } from '../../data/checkpoints/retention.ts'
+import { beginCheckpoint } from '../../data/checkpoints/take.ts'
+import { restoreObstacle } from '../../data/checkpoints/targets.ts'
+import { partsOf } from '../../revisions/stacks.ts'
 import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
+import { requireUsableClone } from '../../workloads/stack/lifecycle/clone-removal.ts'
 import { PARTS_MAX } from '../../workloads/stack/model/declared.ts'
 import { recordOutcomes } from '../../workloads/stack/outcome/loop.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { untilTrue } from '../watch/until.ts'
-import { checkpointBeforeFailure, hasFailedRelease } from '../../workloads/checkpoints/advice.ts'
+import { checkpointBeforeFailure, hasFailedRelease } from '../../data/checkpoints/advice.ts'
 
 const { Cause, State } = v1.Checkpoint
 
@@ -52,6 +52,7 @@ export async function checkpointStack(
   return deps.store.update(tx => {
     const stack = requireStack(tx, name)
     requireNoRollback(tx, name)
+    requireUsableClone(tx, name)
     const mayCopy = (volume: string): boolean =>
       tx.byName('volume', volume).some(each => deps.permits?.('deploy', storedOwner(each)) ?? true)
     const exclude = (forDeploy ? settings : stack.checkpointSettings)?.exclude ?? []

@@ -1,4 +1,4 @@
-// Handlers that begin and cancel a rollback with data. The checkpoint loop carries it out.
+// Handlers that begin and cancel a rollback with data. It runs as a data operation.
 import { make } from '../../../proto/codec.ts'
 import {
   type CancelRollbackRequest,
@@ -11,30 +11,29 @@ import {
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { abortAfter } from '../../../runtime/deadline.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { boundDirectory } from '../../../services/model/bound-volume.ts'
-import { markedStepTexts } from '../../../services/model/step-marks.ts'
+import { boundDirectory } from '../../../services/data/bound-volume.ts'
+import { markedStepTexts } from '../../../services/stack/step-marks.ts'
 import { orderNode } from '../../data/volumes/node-orders.ts'
 import { pauseLink } from '../../git/stack-changes.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requireValidMessage } from '../../workloads/admission/revision.ts'
-import { checkpointOrders, onNodeError } from '../../workloads/checkpoints/orders.ts'
-import { beginRevert, recordAbandoned, withSourcesOf } from '../../workloads/checkpoints/restore.ts'
-import { restoreTargets } from '../../workloads/checkpoints/targets.ts'
+import { checkpointOrders, onNodeError } from '../../data/checkpoints/orders.ts'
+import { withSourcesOf } from '../../data/checkpoints/restore.ts'
+import { restoreTargets } from '../../data/checkpoints/targets.ts'
 import { recordAsFound } from '../../workloads/stack/history/as-found.ts'
 import { recordOutcomes } from '../../workloads/stack/outcome/loop.ts'
 import { beginRollback, chooseCheckpoint, restorePlan } from '../../workloads/stack/undo/begin.ts'
-import { resumeStack } from '../../workloads/stack/undo/finish.ts'
+import { abortRollback } from '../../workloads/stack/undo/operation.ts'
 import { withStackStop } from '../../workloads/stack/undo/steps.ts'
 import { authorOf } from '../author.ts'
 import type { ControlDeps } from '../deps.ts'
-import { checkedPlanToken } from '../../../services/model/plan-token.ts'
-import { failedPrecondition } from '../sequence.ts'
+import { checkedPlanToken } from '../../../services/stack/plan-token.ts'
 import { requireStack } from './checkpoints.ts'
 import { dataFacts, deployFacts, stackVersion } from './plan-facts.ts'
-import { rollBackStack } from './stack.ts'
+import { rollBackStack } from './deploy.ts'
 
 /** Shorter than the time after which a follower gives up on a forwarded call. */
 const VERIFY_MS = 10_000
@@ -106,12 +105,7 @@ export async function cancelRollback(
     const checkpoint = stack.checkpoints.find(each => each.restore)
     const restore = checkpoint?.restore
     if (!restore) throw failedPrecondition(`stack ${name} is not being rolled back with its data`)
-    const restoring = { stack, checkpoint, restore }
-    if (restore.phase === v1.CheckpointRestore.Phase.STOPPING) {
-      recordAbandoned(tx, restoring, CANCELLED)
-      resumeStack(tx, restoring, clock.now())
-    } else if (restore.phase === v1.CheckpointRestore.Phase.EXCHANGING)
-      beginRevert(tx, restoring, CANCELLED)
+    abortRollback(tx, { stack, checkpoint, restore }, clock.now(), CANCELLED)
     return { checkpointId: checkpoint.id }
   })
 }

@@ -1,10 +1,11 @@
 // The facts that identify the plan of a stack's deploy, rollback or restore.
 import { type CheckpointPlan, type StackStep, v1 } from '../../../proto/index.ts'
 import { takesCheckpoint } from '../../../services/format/checkpoint.ts'
-import { isChange } from '../../../services/model/stack-steps.ts'
+import { isChange } from '../../../services/stack/steps.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { servicesOf } from '../../workloads/revisions/stacks.ts'
-import { digestOf, type PlanFacts } from '../../../services/model/plan-token.ts'
+import type { Promotion } from '../../workloads/stack/model/promotion.ts'
+import { servicesOf } from '../../revisions/stacks.ts'
+import { digestOf, type PlanFacts } from '../../../services/stack/plan-token.ts'
 
 /** Returns a value that changes whenever the stack, its file or a service's spec is changed. */
 export function stackVersion(tx: ReadTx, name: string): string {
@@ -28,6 +29,13 @@ export function deployFacts(plan: {
     return JSON.stringify([step.kind, step.name, step.change, step.replacesTasks, image, kinds])
   })
   return [steps.toSorted(), takesCheckpoint(plan.checkpoint) && dataFacts(plan.checkpoint)]
+}
+
+/** A promoted image often keeps its name, so the steps do not show which version it is. */
+export function promotionFacts(promotion: Promotion | undefined): PlanFacts {
+  return promotion?.images.map(({ service, requested, name, pin, stack }) =>
+    [service, requested, name, pin.id, pin.digest, stack].join(' '),
+  )
 }
 
 /** Returns which data is copied or replaced, and on which nodes. */

@@ -1,15 +1,14 @@
 // Records that a stack's logs are purged. The dispatcher sends the records to every session, so a
 // node that is down applies them when it returns.
-import type { Node, PurgeLogsResponse } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import type { PurgeLogsResponse } from '../../../proto/index.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { MAX_PURGES } from '../../../services/logs/cutoffs.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { workloadsOf } from '../../nodes/logbroker/targets.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 
 const OWNER_NAME = /^[a-z\d][\w.-]{0,254}$/
 
@@ -25,11 +24,6 @@ export async function purgeLogs(
     const [service] = tx.byName('service', name)
     if (service && !exists)
       throw failedPrecondition(`${name} is a service; specify its stack, ${storedOwner(service)}`)
-    const outdated = tx.list('node').filter(ignoresPurges)
-    if (outdated.length > 0)
-      throw failedPrecondition(
-        `cannot purge logs until these nodes are upgraded: ${namesText(outdated.map(nodeName))}`,
-      )
     const absent = tx
       .list('node')
       .filter(node => !isAgentUp(node))
@@ -50,9 +44,4 @@ export async function purgeLogs(
     ]
     return { warnings: warnings.filter(each => each !== false) }
   })
-}
-
-/** Releases 0.4 and 0.5 have the same log format, so only the version distinguishes them. */
-function ignoresPurges({ description }: Node): boolean {
-  return /^0\.[2-4]\./.test(description?.skeinVersion ?? '')
 }

@@ -1,16 +1,14 @@
 import { type AcceptDataRequest, type HostPath, v1, type Volume } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
-import { normalPath } from '../../../services/model/host-path.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
+import { boundDirectory, directoryOn } from '../../../services/data/bound-volume.ts'
+import { normalPath } from '../../../services/data/host-path.ts'
+import { nameOf, nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { lastSuccessMs } from '../../../services/backup/destinations.ts'
 import { checkDirectories } from '../../data/marks/replaced.ts'
 import { marksExcept } from '../../data/volumes/marks.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { withOtherData } from '../../data/volumes/identity.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
 
@@ -35,7 +33,6 @@ export async function acceptData(
   )
   const dataId = newId(random)
   const warnings = await store.update(tx => {
-    requireFeature(tx, 'dataMarks')
     const { nodeId, volumes, path } = request.id.startsWith('/')
       ? missingPath(tx, request)
       : missingVolume(tx, request)

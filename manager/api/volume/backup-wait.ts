@@ -1,10 +1,10 @@
 import { type Volume, type Wait, WaitReason } from '../../../proto/index.ts'
-import { backupsOf } from '../../../services/model/backup-destinations.ts'
-import { waitOf, waitToStore } from '../../../services/model/wait.ts'
+import { backupsOf } from '../../../services/backup/destinations.ts'
+import { waitOf, waitToStore } from '../../../services/wait/wait.ts'
 import { usersOfAll } from '../../data/volumes/backup/groups.ts'
 import { groupObstacle } from '../../gate/group.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { BackupQueue } from '../../data/volumes/backup/loop.ts'
 
 /** Returns why the volume's requested backup has not started, or cannot stop its tasks. */

@@ -1,23 +1,23 @@
 import type { FailoverPolicy, Volume } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { userOf } from '../../access/principal.ts'
-import { beginFailover, planFailover } from '../../workloads/failover/begin.ts'
+import { beginFailover, planFailover } from '../../relocation/failover/begin.ts'
 import {
   withPolicyDefaults,
   failoverWarnings,
   requireWorkingFailover,
-} from '../../workloads/failover/policy.ts'
-import { destinationWarnings } from '../../workloads/failover/readiness.ts'
+} from '../../relocation/failover/policy.ts'
+import { destinationWarnings } from '../../relocation/failover/readiness.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import { homeNodeIds } from '../../data/volumes/restore/state.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
-import { authorizeTarget } from './backup/access.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { backupsOf } from '../../../services/model/backup-destinations.ts'
+import { authorizeTarget } from '../../data/volumes/backup/access.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
+import { backupsOf } from '../../../services/backup/destinations.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { failoverBackup } from '../../workloads/failover/backups.ts'
+import { failoverBackup } from '../../relocation/failover/backups.ts'
 
 /** @throws StatusError in the same cases as requireWorkingFailover() */
 export function setVolumeFailover(

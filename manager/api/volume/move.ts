@@ -1,20 +1,20 @@
 import type { MoveVolumeRequest, Node, Volume, VolumeMove } from '../../../proto/index.ts'
+import { failedPrecondition } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
-import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
-import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { directoryOn } from '../../../services/data/bound-volume.ts'
+import { tiedMemberWarnings } from '../../../services/group/tied-members.ts'
+import { displayName, nameOf, nodeName } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { recreationWarnings } from '../../data/volumes/container-data.ts'
-import { beginMove, cancelMove, moveObstacle } from '../../data/volumes/move/request.ts'
+import { abortOperation } from '../../data/operation/volume-record.ts'
+import { beginMove, moveObstacle } from '../../data/volumes/move/request.ts'
 import { outsideUsers } from '../../data/volumes/outside-users.ts'
 import { movingWith } from '../../data/volumes/together.ts'
 import { accessOf } from '../node/drain.ts'
-import { abandonRestore, restoredWith } from '../../data/volumes/restore/end.ts'
 import { homeNodeIds, isRestoreInPlace } from '../../data/volumes/restore/state.ts'
-import { DestinationPlanner } from '../../workloads/scheduler/data-groups/destination.ts'
+import { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
 import type { ControlDeps } from '../deps.ts'
-import { failedPrecondition } from '../sequence.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
 import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
 
@@ -95,16 +95,11 @@ export async function cancelVolumeMove(
   const volume = await deps.store.update(tx => {
     const volume = tx.resolve('volume', request.id)
     if (!volume.move) throw failedPrecondition(`volume ${displayName(volume)} is not being moved`)
-    if (isRestoreInPlace(volume.move)) {
-      for (const each of restoredWith(tx, volume.id))
-        abandonRestore(tx, each, 'cancelled', deps.clock.now())
-      return tx.get('volume', volume.id) ?? volume
-    }
-    if (volume.move.restore) {
+    if (volume.move.restore && !isRestoreInPlace(volume.move)) {
       tx.delete('volume', volume.id)
       return volume
     }
-    return cancelMove(tx, volume, deps.clock.now())
+    return abortOperation(tx, volume, deps.clock.now())
   })
   return { volume }
 }

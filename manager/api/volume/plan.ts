@@ -1,5 +1,5 @@
-// The dry runs of a volume's move and restore. They are methods of their own, because a manager of
-// an earlier release would ignore a flag, and carry out the request.
+// The dry runs of a volume's move and restore. They are methods of their own, because a manager
+// that did not know a flag would ignore it, and carry out the request.
 import type { PlanVolumeResponse, Volume } from '../../../proto/index.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import { redact } from '../../../services/kinds/redact.ts'

@@ -1,11 +1,10 @@
 // What settling a volume means for the workloads that use its other copies.
 import type { Service, Task, Volume } from '../../../proto/index.ts'
-import { volumeOfMount } from '../../../services/model/bound-volume.ts'
-import { holdsDatabase, storedRecords } from '../../../services/model/databases.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isDesired, taskName } from '../../../services/model/task.ts'
-import { isPerNode } from '../../data/paths/task-paths.ts'
+import { volumeOfMount } from '../../../services/data/bound-volume.ts'
+import { holdsDatabase, storedRecords } from '../../../services/data/databases.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
+import { displayName, nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { isDesired, isPerNode, taskName } from '../../../services/task/task.ts'
 import { needsForce } from '../../data/risks.ts'
 import { serviceWithCopies } from '../../data/volumes/replica-copies.ts'
 import { tasksUsing } from '../../data/volumes/users.ts'
@@ -27,6 +26,7 @@ export function checkOtherCopies(
   deps: ControlDeps,
   tx: ReadTx,
   volume: Volume,
+  host: string,
   nodeIds: readonly string[],
   force = false,
 ): readonly string[] {
@@ -37,7 +37,10 @@ export function checkOtherCopies(
   ]
   const database = uses.find(({ isDatabase }) => isDatabase)
   if (database && !force)
-    throw needsForce(database.text, 'skein volume settle --force VOLUME --node NODE')
+    throw needsForce(
+      database.text,
+      `skein volume settle --force ${displayName(volume)} --node ${host}`,
+    )
   return uses.map(({ text }) => text)
 }
 

@@ -4,7 +4,7 @@ import type { RestoreSpace, Volume } from '../../../proto/index.ts'
 import { abortAfter } from '../../../runtime/deadline.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { humanSize } from '../../../services/format/size.ts'
-import { nodeNameOf } from '../../../services/model/object-names.ts'
+import { nodeNameOf } from '../../../services/kinds/object-names.ts'
 import { measureMove } from '../../data/volumes/move/measure.ts'
 import type { ControlDeps } from '../deps.ts'
 

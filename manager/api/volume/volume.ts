@@ -7,24 +7,24 @@ import {
   type VolumeSpec,
   type VolumeUsers,
 } from '../../../proto/index.ts'
-import { StatusError } from '../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName, nodeName, specName } from '../../../services/model/object-names.ts'
-import { hasPlugin } from '../../../services/model/plugin.ts'
+import { serviceVolumes } from '../../../services/data/selections.ts'
+import { displayName, nodeName, specName } from '../../../services/kinds/object-names.ts'
+import { hasPlugin } from '../../../services/node/plugin.ts'
 import { validateVolume } from '../../../services/spec/validate-volume.ts'
 import { requireNotCopied, requireNotHeld } from '../../data/volumes/set-aside/guards.ts'
 import { discoverAllVolumes, discoverVolumes } from '../../data/volumes/discovery.ts'
 import { recordRemoval } from '../../data/volumes/holders/removed.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { requireNotRestoring } from '../../workloads/checkpoints/records.ts'
-import { pendingTransfers } from '../../workloads/checkpoints/transfers.ts'
+import { requireNotRestoring } from '../../data/checkpoints/records.ts'
+import { pendingTransfers } from '../../data/checkpoints/transfers.ts'
 import type { ControlDeps } from '../deps.ts'
-import { readCommitted, failedPrecondition, requireSpec } from '../sequence.ts'
+import { readCommitted, requireSpec } from '../sequence.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
-import { serviceVolumes } from '../../data/volumes/mounted.ts'
 import { lostSlotHint } from '../../data/lost/slot-data.ts'
-import { boundDirectory, directoryOn } from '../../../services/model/bound-volume.ts'
+import { boundDirectory, directoryOn } from '../../../services/data/bound-volume.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
 import { relocationObstacle } from '../../data/volumes/directories/limits.ts'
 import { lostDirectory, reclaimDirectory } from '../../data/volumes/directories/reclaim.ts'
@@ -132,9 +132,9 @@ export async function settleVolume(
         `node ${host} has no data for volume ${name}${lostSlotHint(tx, volume.id)}`,
       )
     const others = new Set(volume.copies.map(({ nodeId }) => nodeId).filter(at => at !== node.id))
-    warnings = checkOtherCopies(deps, tx, volume, [...others], request.force)
+    warnings = checkOtherCopies(deps, tx, volume, host, [...others], request.force)
     const leavesDirectory = boundDirectory(volume) && otherCopyNodeIds(volume).includes(node.id)
-    const obstacle = leavesDirectory && relocationObstacle(tx, volume, node)
+    const obstacle = leavesDirectory && relocationObstacle(tx, volume)
     if (obstacle) throw failedPrecondition(obstacle)
     // What a move has left behind must not be offered as a copy later.
     for (const at of others)
@@ -145,7 +145,7 @@ export async function settleVolume(
       ...[...others].map(nodeId => ({ nodeId, owner: '', usedAtMs: 0, unclaimed: true })),
     ]
     const marks = leavesDirectory ? [] : volume.marks
-    tx.update('volume', { ...withCopies(deps, tx, volume, copies), marks })
+    tx.update('volume', { ...withCopies(deps, volume, copies), marks })
     if (leavesDirectory) releaseDirectory(tx, volume.id, usedAtMs)
     settleKeptSlot(tx, volume, node.id)
     return volume.id
@@ -171,7 +171,7 @@ export async function removeVolume(
     const isLeft = ({ nodeId }: VolumeCopy): boolean => nodeId !== request.nodeId
     const left = request.nodeId === '' ? [] : volume.copies.filter(isLeft)
     const rest = {
-      ...withCopies(deps, tx, volume, left),
+      ...withCopies(deps, volume, left),
       marks: marksExcept(volume, request.nodeId),
     }
     if (left.some(copy => !copy.unclaimed)) {
@@ -196,9 +196,8 @@ export async function removeVolume(
 
 function withCopies(
   { clock, random }: ControlDeps,
-  tx: ReadTx,
   volume: Volume,
   copies: readonly VolumeCopy[],
 ): Volume {
-  return withCopiesReplaced(tx, volume, copies, { nowMs: clock.now(), newId: () => newId(random) })
+  return withCopiesReplaced(volume, copies, { nowMs: clock.now(), newId: () => newId(random) })
 }

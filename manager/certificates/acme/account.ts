@@ -1,5 +1,6 @@
 // Registers the cluster's account with the authority.
 import type { AcmeAccount, AcmeSettings } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { asList } from '../../../runtime/json.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { AcmeClient } from './client.ts'
@@ -54,7 +55,7 @@ export function externalAccountKey(tx: ReadTx, settings: AcmeSettings): Uint8Arr
   const data = tx.byName('secret', eabSecret)[0]?.spec?.data
   const what = `secret ${eabSecret}, which holds the key for external account binding,`
   if (!data) throw new AcmeFailure('transient', `${what} does not exist; create it again`)
-  const text = new TextDecoder().decode(data).trim()
+  const text = decodeUtf8(data).trim()
   if (/^[\w+/-]+=*$/.test(text)) return Buffer.from(text, 'base64url')
   throw new AcmeFailure(
     'transient',

@@ -5,6 +5,7 @@ import type { AcmeAccount, AcmeSettings } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { asObject, asString, type JsonObject, tryParseJson } from '../../../runtime/json.ts'
+import { retryAfterMs } from '../../../runtime/retry-after.ts'
 import type { InternetClient, InternetRequest } from '../internet.ts'
 import { AcmeFailure, isProblem, problemText, problemTypeOf } from './failure.ts'
 import { publicJwk, signRequest } from './keys.ts'
@@ -116,7 +117,7 @@ export class AcmeClient {
       json: asObject(tryParseJson(body)),
       location: location && new URL(location, request.url).href,
       next: /<([^>]+)>\s*;\s*rel="?next"?/.exec(link)?.[1] ?? '',
-      retryInMs: parseRetryAfter(retryAfter, this.#clock.now()),
+      retryInMs: retryAfterMs(retryAfter, this.#clock.now()),
     }
     if (status >= 200 && status < 300) return response
     throw failureOf(request.url, status, response)
@@ -153,11 +154,4 @@ function failureOf(url: string, status: number, { json, retryInMs }: AcmeRespons
   if (status >= 500 || problemType === 'badNonce' || (problemType === '' && status !== 404))
     return new AcmeFailure('transient', `the authority is unavailable: ${words}`, details)
   return new AcmeFailure('rejected', `the authority rejected the request: ${words}`, details)
-}
-
-/** Parses a number of seconds or an HTTP date. */
-function parseRetryAfter(header: string | undefined, nowMs: number): number | undefined {
-  if (header === undefined) return undefined
-  const delayMs = /^\d+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - nowMs
-  return Number.isNaN(delayMs) ? undefined : Math.max(0, delayMs)
 }

@@ -1,6 +1,6 @@
 import type { AcmeAccount, AcmeSettings, SiteCertificate } from '../../../proto/index.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
-import type { OperationContext } from '../../loops/operations.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
+import type { OperationContext } from '../../controller/operations.ts'
 import type { OpenStream } from '../../nodes/dispatcher/streams.ts'
 import type { InternetClient } from '../internet.ts'
 import type { AcmeClient, AcmeResponse } from './client.ts'

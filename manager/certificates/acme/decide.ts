@@ -6,7 +6,7 @@ import {
   CertificateIssuer,
   type SiteCertificate,
 } from '../../../proto/index.ts'
-import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
+import { CLOCK_TOLERANCE_MS } from '../../controller/past-times.ts'
 import { ORDER_LIMIT } from '../../../services/routes/order-limit.ts'
 
 /** After this time, the checks that precede an order are repeated if it has not been placed. */
@@ -155,8 +155,7 @@ function oneForEachRecord(state: AcmeState, steps: readonly AcmeStep[]): readonl
   for (const { id, acme } of state.certificates) if (acme?.dnsRecord) holders.set(domainOf(id), id)
   return steps.filter(({ kind, certificate: { id } }) => {
     if (kind !== 'challenge' || !state.settings || !usesDns(state.settings, id)) return true
-    const holder = holders.get(domainOf(id)) ?? id
-    holders.set(domainOf(id), holder)
+    const holder = holders.getOrInsert(domainOf(id), id)
     return holder === id
   })
 }

@@ -3,7 +3,7 @@ import pLimit from 'p-limit'
 import type { Node } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
 import { queryNode } from '../../nodes/query-node.ts'
-import { servingNodes } from '../../nodes/routed-workloads.ts'
+import { servingNodes } from '../../routes/routed-workloads.ts'
 import type { AcmeStepContext } from './context.ts'
 import { AcmeFailure } from './failure.ts'
 

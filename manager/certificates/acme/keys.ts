@@ -1,6 +1,6 @@
 // The cryptography of ACME: account keys, signed requests and certificate requests.
 import 'reflect-metadata'
-import { createHash, createHmac, createPublicKey, type KeyObject, sign } from 'node:crypto'
+import { createHmac, createPublicKey, hash, type KeyObject, sign } from 'node:crypto'
 import * as x509 from '@peculiar/x509'
 import { SIGNATURE, signingKey } from '../../nodes/ca/root.ts'
 
@@ -43,7 +43,7 @@ export function keyAuthorizationOf(accountKeyPem: string, token: string): string
 
 /** Returns the SHA-256 digest in base64url. */
 export function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('base64url')
+  return hash('sha256', text, 'base64url')
 }
 
 /** Returns a CSR for one name, as base64url DER. */

@@ -3,13 +3,13 @@ import type { AcmeSettings, SiteCertificate } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import type { LeaderLoop } from '../../loops/loop.ts'
+import type { LeaderLoop } from '../../controller/loop.ts'
 import {
   type LeaderOperation,
   type OperationContext,
   type OperationPlan,
   OperationRunner,
-} from '../../loops/operations.ts'
+} from '../../controller/operations.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { accountOperation } from './account-operation.ts'
 import { begin } from './begin.ts'

@@ -10,7 +10,7 @@ import type { ReadTx, StoreChange, Tx } from '../../state/store/types.ts'
 import { wantedCertificates } from '../wanted.ts'
 import type { AcmeState } from './decide.ts'
 import { digestOf } from './keys.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 
 export function readAcmeState(tx: ReadTx): AcmeState {
   const [cluster] = tx.list('cluster')

@@ -1,13 +1,12 @@
 // Records an empty home for a slot whose node is lost. No file is changed.
 // @see docs/design/groups.md#lost-members
 import { type Node, type Volume, v1 } from '../../../proto/index.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isSameSlot, taskName } from '../../../services/model/task.ts'
+import { directoryOn } from '../../../services/data/bound-volume.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { isSameSlot, taskName } from '../../../services/task/task.ts'
 import { setAsideLeftVolumes } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { withUser } from '../paths/record.ts'
-import { releaseObstacle } from '../volumes/directories/limits.ts'
 import { releaseDirectory } from '../volumes/directories/release.ts'
 import { withOtherData } from '../volumes/identity.ts'
 import { marksExcept } from '../volumes/marks.ts'
@@ -34,7 +33,7 @@ export function newHomeObstacle(tx: ReadTx, { volumes, paths }: LostSlotData, no
       return `${nodeName(node)} already has data at ${path}`
     if (state === MISSING && !mayCreate) return `${path} does not exist on ${nodeName(node)}`
   }
-  return volumes.map(volume => releaseObstacle(volume, node)).find(Boolean) ?? ''
+  return ''
 }
 
 export function abandonData(tx: Tx, lost: LostSlotData, home: NewHome): void {

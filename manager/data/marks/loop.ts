@@ -1,16 +1,14 @@
 // Asks nodes to mark their data, and to check that marked data is still there. The result only
 // holds back tasks that have not started. It never stops a running task.
-import type { DataMark, HostPath, Node, Volume } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
+import type { DataMark, HostPath, Volume } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { newId } from '../../../runtime/random.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { observedState } from '../../../services/model/task.ts'
-import type { LeaderLoop } from '../../loops/loop.ts'
-import { type LeaderOperation, OperationRunner } from '../../loops/operations.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { observedState } from '../../../services/task/task.ts'
+import type { LeaderLoop } from '../../controller/loop.ts'
+import { type LeaderOperation, OperationRunner } from '../../controller/operations.ts'
+import type { LoopWriter } from '../../controller/writer.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import { queryMark } from './query.ts'
@@ -22,11 +20,10 @@ import {
   lastUseMs,
   mountsData,
   siteKey,
-  type SiteQuery,
   siteQuery,
   storedMark,
 } from './sites.ts'
-import { diskMark, isExactMark } from '../../../services/model/missing-data.ts'
+import { diskMark, isExactMark } from '../../../services/data/missing-data.ts'
 
 const PERIOD_MS = 600_000
 /** Interval between checks of missing data, so that tasks start soon after a disk is mounted. */
@@ -36,48 +33,18 @@ const EXACT_MS = 25_000
 const TIMEOUT_MS = 15_000
 const RETRY_MS = 30_000
 
-interface Check {
-  readonly site: DataSite
-  readonly query: SiteQuery
-  /** Changes whenever the site must be checked again immediately. */
-  readonly key: string
-  readonly intervalMs: number
-}
+type Probe = LeaderOperation<[DataMark, string]>
 
 export function dataMarker(deps: NodeLoopDeps): LeaderLoop {
-  const { store, clock, random } = deps
-  let checks: readonly Check[] = []
-  /** The monotonic time until which `checks` is current. */
+  const { store, clock } = deps
+  let probes: readonly Probe[] = []
+  /** The monotonic time until which `probes` is current. */
   let validUntilMs = -Infinity
-  /** The monotonic time of each check's last result, by key. */
-  const checkedAtMs = new Map<string, number>()
-
-  const operationOf = ({ site, query, key }: Check): LeaderOperation<[DataMark, string]> => ({
-    key,
-    subject: { kind: site.kind, id: site.name },
-    run: async ({ signal }) => [
-      await queryMark(deps, site.nodeId, query, TIMEOUT_MS, signal),
-      newId(random),
-    ],
-    retryInMs({ message: error }) {
-      deps.log.debug('failed to check data', { source: query.source, node_id: site.nodeId, error })
-      return RETRY_MS
-    },
-    store(tx, outcome) {
-      if (!('result' in outcome)) return true
-      const [found, id] = outcome.result
-      recordMark(tx, site, query, found, id)
-      return true
-    },
-    stored: () => void checkedAtMs.set(key, clock.monotonic()),
-  })
 
   const refresh = async (writer: LoopWriter): Promise<void> => {
     validUntilMs = clock.monotonic() + PERIOD_MS
     const sites = store.view(dataSites)
-    checks = store.view(tx => [...sites.values()].flatMap(site => checkOf(tx, site) ?? []))
-    const keys = new Set(checks.map(({ key }) => key))
-    for (const key of checkedAtMs.keys()) if (!keys.has(key)) checkedAtMs.delete(key)
+    probes = store.view(tx => [...sites.values()].flatMap(site => probeOf(deps, tx, site) ?? []))
     await writer.all(
       store.view(tx => obsoleteMarks(tx, sites)),
       {
@@ -99,32 +66,37 @@ export function dataMarker(deps: NodeLoopDeps): LeaderLoop {
       return true
     },
     async plan(writer) {
-      if (!store.view(tx => mayWrite(tx, 'dataMarks'))) return { operations: [] }
       if (validUntilMs <= clock.monotonic()) await refresh(writer)
-      const nowMs = clock.monotonic()
-      const waitMs = ({ key, intervalMs }: Check): number =>
-        (checkedAtMs.get(key) ?? -Infinity) + intervalMs - nowMs
-      const nextMs = checks.map(waitMs).reduce((a, b) => (b > 0 ? Math.min(a, b) : a), Infinity)
-      const operations = checks.filter(check => waitMs(check) <= 0).map(operationOf)
-      return { operations, dueMs: clock.now() + Math.ceil(nextMs) }
+      return { operations: probes }
     },
     stopped() {
       validUntilMs = -Infinity
-      checkedAtMs.clear()
     },
   })
 }
 
-function checkOf(tx: ReadTx, site: DataSite): Check | undefined {
-  const query = canCheck(tx.get('node', site.nodeId)) ? siteQuery(tx, site) : undefined
+function probeOf(deps: NodeLoopDeps, tx: ReadTx, site: DataSite): Probe | undefined {
+  const query = isEngineUp(tx.get('node', site.nodeId)) ? siteQuery(tx, site) : undefined
   if (!query) return undefined
-  const key = JSON.stringify([siteKey(site), query, lastUseMs(site)])
   const periodMs = isExactMark(query.mark) ? EXACT_MS : PERIOD_MS
-  return { site, query, key, intervalMs: storedMark(tx, site)?.missing ? MISSING_MS : periodMs }
-}
-
-function canCheck(node: Node | undefined): boolean {
-  return isEngineUp(node) && supports(node?.description, 'dataMarks')
+  return {
+    // Changes whenever the site must be checked again immediately.
+    key: JSON.stringify([siteKey(site), query, lastUseMs(site)]),
+    subject: { kind: site.kind, id: site.name },
+    everyMs: storedMark(tx, site)?.missing ? MISSING_MS : periodMs,
+    run: async ({ signal }) => [
+      await queryMark(deps, site.nodeId, query, TIMEOUT_MS, signal),
+      newId(deps.random),
+    ],
+    retryInMs({ message: error }) {
+      deps.log.debug('failed to check data', { source: query.source, node_id: site.nodeId, error })
+      return RETRY_MS
+    },
+    store(writing, outcome) {
+      if ('result' in outcome) recordMark(writing, site, query, ...outcome.result)
+      return true
+    },
+  }
 }
 
 function obsoleteMarks(
@@ -157,8 +129,7 @@ function remainingMarks(
 
 function affectsSites({ kind, before, after }: StoreChange): boolean {
   if (kind === 'volume' || kind === 'path') return true
-  if (kind === 'cluster') return before?.logFormat !== after?.logFormat
-  if (kind === 'node') return !after || canCheck(before) !== canCheck(after)
+  if (kind === 'node') return !after || isEngineUp(before) !== isEngineUp(after)
   if (kind === 'service') {
     const [old = [], mounts] = [before, after].map(each => each?.spec?.task?.container?.mounts)
     return old.length > 0 && !equal(old, mounts)

@@ -2,17 +2,19 @@
 import { make } from '../../../proto/codec.ts'
 import { type DataMark, type Task, v1, type Volume } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { isDesired, isStandalone } from '../../../services/model/task.ts'
+import {
+  dataVolumeNames,
+  mountedVolumes,
+  pathsOfTask,
+  preferredPaths,
+} from '../../../services/data/selections.ts'
+import { isDesired, isPerNode, isStandalone } from '../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { isPerNode, pathsOfTask } from '../paths/task-paths.ts'
 import { markedSource, marksExcept, markOn } from '../volumes/marks.ts'
-import { mountedVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { volumeWithoutCopies } from '../volumes/record.ts'
 import { type DataSite, type SiteQuery, siteMark, siteQuery, storedMark } from './sites.ts'
-import { diskMark, isDiskMark } from '../../../services/model/missing-data.ts'
+import { diskMark, isDiskMark } from '../../../services/data/missing-data.ts'
 import { dataIdOf } from '../volumes/identity.ts'
-import { withNodeSources } from './node-names.ts'
-import { preferredPaths } from '../slot-data.ts'
 
 /** Maximum number of nodes on which one volume or path is marked. */
 const MARKS_MAX = 1_000
@@ -20,11 +22,11 @@ const MARKS_MAX = 1_000
 /** Returns an assigned task with the marks of the data that it requires on its node. */
 export function withDataMarks(tx: ReadTx, task: Task): Task {
   const { nodeId } = task
-  const expanded = withNodeSources(task, tx.get('node', nodeId))
-  const ofVolumes = dataVolumeNames(expanded)
+  const node = tx.get('node', nodeId)
+  const ofVolumes = dataVolumeNames(task, node)
     .flatMap(name => tx.byName('volume', name))
     .map(volume => [markedSource(volume, nodeId), markOn(volume, nodeId)] as const)
-  const ofPaths = pathsOfTask(expanded)
+  const ofPaths = pathsOfTask(task, node)
     .filter(({ isOptional }) => !isOptional)
     .map(({ path, writes }) => {
       const mark = markOn(tx.get('path', path), nodeId)
@@ -69,7 +71,8 @@ export function recordMark(
   if (volume)
     return tx.update('volume', { ...volume, marks: marksOf(volume), dataId: dataIdOf(volume) })
   const task = site.tasks.find(each => isPerNode(each) && isDesired(each))
-  const mounted = task && mountedVolumes(task).find(each => each.name === name)
+  const mounted =
+    task && mountedVolumes(task, tx.get('node', nodeId)).find(each => each.name === name)
   if (mounted && tx.get('service', task.serviceId))
     tx.create('volume', { ...volumeWithoutCopies(tx, task, mounted, id), marks: own, dataId: id })
 }

@@ -1,34 +1,41 @@
 // Lists the data that should have a mark. A site is one volume or host path on one node.
 import {
   type DataMark,
+  type Node,
   type Service,
   type Task,
   TaskState,
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { directoryOn, PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { isVolatile } from '../../../services/model/host-path.ts'
-import { diskMark, isExactMark, lackedData } from '../../../services/model/missing-data.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isGlobal } from '../../../services/model/service.ts'
+import { claimsOfSpec, type DataClaim, variesWith } from '../../../services/data/claims.ts'
+import {
+  dataVolumeNames,
+  mountedVolumes,
+  pathsOfService,
+  pathsOfTask,
+  preferredPaths,
+  serviceVolumes,
+} from '../../../services/data/selections.ts'
+import { directoryOn, PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { isVolatile } from '../../../services/data/host-path.ts'
+import { diskMark, isExactMark, lackedData } from '../../../services/data/missing-data.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isGlobal } from '../../../services/service/service.ts'
 import {
   appliedAtMs,
   isDesired,
+  isPerNode,
   isStandalone,
   observedState,
-} from '../../../services/model/task.ts'
-import { isRemote } from '../../../services/model/volume-driver.ts'
-import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
+} from '../../../services/task/task.ts'
+import { isRemote } from '../../../services/data/volume-driver.ts'
+import { lastSuccessMs } from '../../../services/backup/destinations.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { isPerNode, pathsOfService, pathsOfTask } from '../paths/task-paths.ts'
 import { findMark, markedSource, markOn } from '../volumes/marks.ts'
-import { mountedVolumes, serviceVolumes, dataVolumeNames } from '../volumes/mounted.ts'
 import { hasWrongDataOn } from '../volumes/restore/state.ts'
-import { inheritsVolumes } from '../../../services/model/kept-volumes.ts'
-import { isNamedByNode, withNodeSources } from './node-names.ts'
+import { inheritsVolumes } from '../../../services/data/kept-volumes.ts'
 import { make } from '../../../proto/codec.ts'
-import { preferredPaths } from '../slot-data.ts'
 import { allKeptSlots } from '../volumes/anonymous.ts'
 import { volumeWritability } from '../volumes/directories/mounts.ts'
 
@@ -89,15 +96,14 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
     for (const { nodeId, users } of copies)
       if (!ofVolumes.has(id) && users.some(user => !user.startsWith('/'))) add('path', id, nodeId)
   for (const { kind, name, nodeId } of markedByServices(tx)) add(kind, name, nodeId)
-  const placed = tx
-    .list('task')
-    .filter(task => task.nodeId !== '' && mountsData(task))
-    .map(task => withNodeSources(task, tx.get('node', task.nodeId)))
+  const placed = tx.list('task').filter(task => task.nodeId !== '' && mountsData(task))
   // No copies are recorded for global services, nor for paths on a network file system.
   for (const task of placed.filter(each => isDesired(each) && !isStandalone(each))) {
+    const node = tx.get('node', task.nodeId)
     if (isPerNode(task))
-      for (const { name } of mountedVolumes(task)) add('volume', name, task.nodeId)
-    for (const { path, writes } of pathsOfTask(task)) if (writes) add('path', path, task.nodeId)
+      for (const { name } of mountedVolumes(task, node)) add('volume', name, task.nodeId)
+    for (const { path, writes } of pathsOfTask(task, node))
+      if (writes) add('path', path, task.nodeId)
   }
   for (const task of tx.list('task').filter(each => isDesired(each) && !isStandalone(each)))
     for (const path of preferredPaths(task))
@@ -105,16 +111,17 @@ export function dataSites(tx: ReadTx): ReadonlyMap<string, DataSite> {
         add('path', path, nodeId, true)
   for (const task of placed) {
     const { nodeId } = task
-    for (const name of dataVolumeNames(task))
+    const node = tx.get('node', nodeId)
+    for (const name of dataVolumeNames(task, node))
       sites.get(siteKey({ kind: 'volume', name, nodeId }))?.tasks.push(task)
-    for (const { path: name } of pathsOfTask(task))
+    for (const { path: name } of pathsOfTask(task, node))
       sites.get(siteKey({ kind: 'path', name, nodeId }))?.tasks.push(task)
   }
   return sites
 }
 
 export function mountsData(task: Task): boolean {
-  if (task.spec?.container?.mounts.some(isNamedByNode)) return true
+  if (claimsOfSpec(task.spec).some(isNamedByNode)) return true
   return mountedVolumes(task).length > 0 || inheritsVolumes(task) || pathsOfTask(task).length > 0
 }
 
@@ -126,10 +133,16 @@ function markedByServices(tx: ReadTx): readonly Omit<DataSite, 'tasks'>[] {
     const { spec } = service
     const tasks = tasksNamedByNode(tx, service)
     const volumes =
-      spec && isGlobal(spec) ? [...serviceVolumes(spec), ...tasks.flatMap(dataVolumeNames)] : []
-    const paths = [...pathsOfService(spec), ...tasks.flatMap(pathsOfTask)].filter(
-      ({ writes }) => writes,
-    )
+      spec && isGlobal(spec)
+        ? [
+            ...serviceVolumes(spec),
+            ...tasks.flatMap(({ task, node }) => dataVolumeNames(task, node)),
+          ]
+        : []
+    const paths = [
+      ...pathsOfService(spec),
+      ...tasks.flatMap(({ task, node }) => pathsOfTask(task, node)),
+    ].filter(({ writes }) => writes)
     return [
       ...volumes.flatMap(name => on('volume', name, tx.byName('volume', name)[0]?.marks)),
       ...paths.flatMap(({ path }) => on('path', path, tx.get('path', path)?.marks)),
@@ -137,10 +150,17 @@ function markedByServices(tx: ReadTx): readonly Omit<DataSite, 'tasks'>[] {
   })
 }
 
+const isNamedByNode = (claim: DataClaim): boolean => variesWith(claim, '.Node')
+
 /** Returns a placeholder task for each node, with the mounts that are named after that node. */
-function tasksNamedByNode(tx: ReadTx, service: Service): readonly Task[] {
+function tasksNamedByNode(
+  tx: ReadTx,
+  service: Service,
+): readonly { readonly task: Task; readonly node: Node }[] {
   const { id: serviceId, spec } = service
-  const mounts = spec?.task?.container?.mounts.filter(isNamedByNode) ?? []
+  const mounts = claimsOfSpec(spec?.task)
+    .filter(isNamedByNode)
+    .map(({ mount }) => mount)
   if (!spec || !isGlobal(spec) || mounts.length === 0) return []
   const names = {
     serviceId,
@@ -148,7 +168,7 @@ function tasksNamedByNode(tx: ReadTx, service: Service): readonly Task[] {
     serviceLabels: spec.annotations?.labels ?? {},
   }
   const task = make(v1.Task, { ...names, spec: { container: { mounts } } })
-  return tx.list('node').map(node => withNodeSources({ ...task, nodeId: node.id }, node))
+  return tx.list('node').map(node => ({ task: { ...task, nodeId: node.id }, node }))
 }
 
 export function storedMark(tx: ReadTx, { kind, name, nodeId }: DataSite): DataMark | undefined {

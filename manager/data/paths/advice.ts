@@ -2,13 +2,13 @@
 import { make } from '../../../proto/codec.ts'
 import { type ServiceSpec, type Task, v1 } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
-import { isGlobal } from '../../../services/model/service.ts'
+import { pathsOfService } from '../../../services/data/selections.ts'
+import { type BoundPath, isSystemPath } from '../../../services/data/host-path.ts'
+import { isGlobal } from '../../../services/service/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { PathIndex } from './path-index.ts'
 import { hostnames, pathHome, pathLimits, type HostPathContext } from './placement.ts'
-import { pathsOfService } from './task-paths.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK } = v1.PathCopy.State
 

@@ -1,7 +1,7 @@
 // Pure functions that determine on which nodes a task may use a host path.
 import { type PathCopy, v1 } from '../../../proto/index.ts'
-import { type BoundPath, isSystemPath, isVolatile } from '../../../services/model/host-path.ts'
-import { serviceOfUser } from './task-paths.ts'
+import { type BoundPath, isSystemPath, isVolatile } from '../../../services/data/host-path.ts'
+import { serviceOfUser } from './users.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK, SPECIAL } = v1.PathCopy.State
 
@@ -38,7 +38,7 @@ export type PathHome =
  * system or socket, the node that it used before, the nodes of other tasks that use the path, or
  * any node where the path has content.
  */
-export function homeOf(
+export function homeOfPath(
   copies: readonly PathCopy[],
   bound: BoundPath,
   consumer: PathConsumer,
@@ -76,7 +76,7 @@ export function homeOf(
 }
 
 /**
- * Like homeOf(), which locates a path's data, but for a task of a global service. Such a task uses
+ * Like homeOfPath(), but for a task of a global service. Such a task uses
  * the path on its own node.
  */
 export function homeOnNode(

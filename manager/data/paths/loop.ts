@@ -7,24 +7,24 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import type { BoundPath } from '../../../services/model/host-path.ts'
-import { isAgentUp, isReady } from '../../../services/model/node.ts'
+import { pathsOfContainer, pathsOfService, pathsOfTask } from '../../../services/data/selections.ts'
+import type { BoundPath } from '../../../services/data/host-path.ts'
+import { isAgentUp, isReady } from '../../../services/node/node.ts'
 import {
   appliedAtMs,
   createdAtMs,
   holdsResources,
   isDesired,
   observedState,
-} from '../../../services/model/task.ts'
-import type { LeaderLoop } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
+} from '../../../services/task/task.ts'
+import type { LeaderLoop } from '../../controller/loop.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
+import type { LoopWriter } from '../../controller/writer.ts'
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
 import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import { copiesLeftAsEmpty, isSurveyCurrent } from './placement.ts'
 import { surveyPaths } from './survey.ts'
 import { applySurvey, isIdle } from './surveyed.ts'
-import { pathsOfContainer, pathsOfService, pathsOfTask } from './task-paths.ts'
 import { formerWriters, type WriterContext } from './writers.ts'
 import { awaitsResponse } from './unchecked.ts'
 

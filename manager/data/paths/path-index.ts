@@ -1,17 +1,10 @@
-import {
-  type Cluster,
-  type DataMark,
-  type HostPath,
-  type PathCopy,
-  type Task,
-  v1,
-} from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
-import { isSystemPath, pathsOverlap } from '../../../services/model/host-path.ts'
+import { type DataMark, type HostPath, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
+import { claimedPaths } from '../../../services/data/selections.ts'
+import { isSystemPath, pathsOverlap } from '../../../services/data/host-path.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isPortable } from './home.ts'
-import { claimedPaths, withUser } from './record.ts'
-import { userOf } from './task-paths.ts'
+import { withUser } from './record.ts'
+import { userOf } from './users.ts'
 
 const { CONTENT } = v1.PathCopy.State
 
@@ -26,8 +19,6 @@ interface Planned {
 
 /** An index of host path records that is kept up to date from store changes. */
 export class PathIndex {
-  /** Whether the cluster's log format includes data marks. */
-  hasMarks = true
   readonly #records = new Map<string, HostPath>()
   /** Unconfirmed placements by path and then by task ID. */
   readonly #planned = new Map<string, Map<string, Planned>>()
@@ -41,12 +32,7 @@ export class PathIndex {
   reset(tx: ReadTx): void {
     this.#records.clear()
     this.#planned.clear()
-    this.putCluster(tx.list('cluster')[0])
     for (const record of tx.list('path')) this.#records.set(record.id, record)
-  }
-
-  putCluster(cluster: Cluster | undefined): void {
-    this.hasMarks = !cluster || supports(cluster, 'dataMarks')
   }
 
   put(path: string, record: HostPath | undefined): void {
@@ -103,8 +89,9 @@ export class PathIndex {
   /** Tracks a placement until the store confirms or rejects it. */
   plan(task: Task, nodeId: string): void {
     for (const { path } of claimedPaths(task)) {
-      const planned = this.#planned.get(path) ?? new Map<string, Planned>()
-      this.#planned.set(path, planned.set(task.id, { user: userOf(task), nodeId }))
+      this.#planned
+        .getOrInsertComputed(path, () => new Map())
+        .set(task.id, { user: userOf(task), nodeId })
     }
   }
 

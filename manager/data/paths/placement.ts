@@ -1,18 +1,19 @@
 // Pure functions that combine the locations of a task's host paths to determine the nodes on which
 // it may run.
 import { NodeState, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
+import { pathsOfTask } from '../../../services/data/selections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { nodeStateName } from '../../../services/model/enum-names.ts'
-import { type BoundPath, isSystemPath } from '../../../services/model/host-path.ts'
-import { missingDataAdvice, replaceAdvice } from '../../../services/model/missing-data.ts'
-import { acceptsTasks, isLostNode } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { createdAtMs } from '../../../services/model/task.ts'
-import { satisfies } from '../../../services/model/task-constraints.ts'
-import { homeOf, homeOnNode, ownCopy, type PathConsumer, type PathHome } from './home.ts'
+import { nodeStateName } from '../../../services/kinds/enum-names.ts'
+import { type BoundPath, isSystemPath } from '../../../services/data/host-path.ts'
+import { missingDataAdvice, replaceAdvice } from '../../../services/data/missing-data.ts'
+import { acceptsTasks, isLostNode } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { createdAtMs, isPerNode } from '../../../services/task/task.ts'
+import { satisfies } from '../../../services/task/constraints.ts'
+import { homeOfPath, homeOnNode, ownCopy, type PathConsumer, type PathHome } from './home.ts'
 import type { PathIndex } from './path-index.ts'
 import { homeOfFile } from './stored-files.ts'
-import { isPerNode, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { serviceOfUser, userOf } from './users.ts'
 import { uncheckedReason } from './unchecked.ts'
 import { lastWriteMs, nodesOfOtherWriters, type WriterContext } from './writers.ts'
 
@@ -114,7 +115,8 @@ function uncheckedLimit(
   const nodeIds = unchecked.filter(allows)
   const exists = context.paths.copies(path).some(({ state }) => state !== v1.PathCopy.State.MISSING)
   if (nodeIds.length === 0 || exists || allows(task.engine?.clientNodeId ?? '')) return undefined
-  const reason = uncheckedReason(path, hostnames(nodeIds, context), !task.engine)
+  const service = task.engine ? undefined : task.serviceName
+  const reason = uncheckedReason(path, hostnames(nodeIds, context), service)
   return { path, nodeIds: [], reason }
 }
 
@@ -135,7 +137,7 @@ export function pathHome(task: Task, bound: BoundPath, context: HostPathContext)
   const copies = context.paths.copies(bound.path)
   return isPerNode(task)
     ? homeOnNode(copies, bound, task.nodeId)
-    : homeOf(copies, bound, consumerOf(task, context))
+    : homeOfPath(copies, bound, consumerOf(task, context))
 }
 
 /**
@@ -233,12 +235,8 @@ function blockedReason(
   if (home.is === 'missing')
     return `path ${path} does not exist on any eligible node; create it where the task should run`
   const host = hostnames([home.nodeId], context)
-  if (home.is === 'vanished') {
-    const advice = context.paths.hasMarks
-      ? missingDataAdvice(path, host)
-      : 'restore it, or create the directory to start without its data'
-    return `path ${path} no longer exists on node ${host}; ${advice}`
-  }
+  if (home.is === 'vanished')
+    return `path ${path} no longer exists on node ${host}; ${missingDataAdvice(path, host)}`
   if (context.node(home.nodeId) === undefined)
     return `path ${path} is on node ${host}, which was removed; restore the path on another node, or remove and recreate the service to start without its data`
   const empty = home.isOwn ? `rename it on ${host}` : 'create the directory there'

@@ -1,25 +1,16 @@
 // Records the node on which a path is used, in the same transaction that assigns the task.
 import { make } from '../../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
-import { directoryOn, withBindVolumes } from '../../../services/model/bound-volume.ts'
-import { type BoundPath, isVolatile } from '../../../services/model/host-path.ts'
+import { claimedPaths, pathsOfTask } from '../../../services/data/selections.ts'
+import { directoryOn, withBindVolumes } from '../../../services/data/bound-volume.ts'
+import { type BoundPath, isVolatile } from '../../../services/data/host-path.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { volumeOfBind } from '../volumes/directories/mounts.ts'
 import { isPortable, ownCopy, siblingsAt } from './home.ts'
 import { withFileCopy } from './stored-files.ts'
-import { isPerNode, pathsOfContainer, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { serviceOfUser, userOf } from './users.ts'
 
 const { MISSING } = v1.PathCopy.State
-
-/**
- * Returns the host paths that tie the task to its node, including writable files that are uploaded
- * with the task.
- */
-export function claimedPaths(task: Task): readonly BoundPath[] {
-  if (isPerNode(task)) return []
-  const paths = task.engine ? pathsOfContainer(task.engine.config) : pathsOfTask(task)
-  return paths.filter(({ writes }) => writes)
-}
 
 /**
  * Records the task as a user of its paths on the node.

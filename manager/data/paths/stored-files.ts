@@ -1,9 +1,9 @@
 // A small bind-mounted file is stored with its standalone container, so any node can mount a copy.
 // If containers can write to the file, all of them must use the same original or copy.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type HostFile, type PathCopy, type Task, v1 } from '../../../proto/index.ts'
+import { pathsOfContainer } from '../../../services/data/selections.ts'
 import { isPortable, ownCopy, type PathConsumer } from './home.ts'
-import { pathsOfContainer } from './task-paths.ts'
 
 const { MISSING, CONTENT } = v1.PathCopy.State
 
@@ -55,6 +55,5 @@ function writesFile({ engine }: Task, file: HostFile): boolean {
   return paths.some(({ path, writes }) => writes && path === file.path)
 }
 
-export const digestOf = ({ data }: HostFile): string =>
-  createHash('sha256').update(data).digest('hex')
+export const digestOf = ({ data }: HostFile): string => hash('sha256', data)
 const idsOf = (copies: readonly PathCopy[]): readonly string[] => copies.map(({ nodeId }) => nodeId)

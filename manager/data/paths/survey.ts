@@ -3,12 +3,12 @@ import pLimit from 'p-limit'
 import { chunks } from '../../../runtime/collections.ts'
 import { NodeState, type PathCopy, v1 } from '../../../proto/index.ts'
 import type { PathFacts } from '../../../runtime/host-paths.ts'
-import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/model/paths-request.ts'
+import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/data/paths-request.ts'
 import { queryEngine } from '../../nodes/engines/engine-query.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { VolumeDiscoveryDeps } from '../volumes/discovery.ts'
 import { applySurvey, type PathObservation, type PathSurvey } from './surveyed.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
 
 /** Timeout for each node's response. */
 const RESPONSE_TIMEOUT_MS = 3_000

@@ -3,14 +3,14 @@
 import { make } from '../../../proto/codec.ts'
 import { type PathCopy, type Task, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
-import { isDesired, isStandalone } from '../../../services/model/task.ts'
+import { claimedPaths, pathsOfService, pathsOfTask } from '../../../services/data/selections.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
+import { isDesired, isStandalone } from '../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { withHostDirectories } from '../volumes/directories/mounts.ts'
 import { isPortable } from './home.ts'
-import { claimedPaths, withUser } from './record.ts'
-import { withFileCopy } from './stored-files.ts'
-import { pathsOfService, pathsOfTask, serviceOfUser, userOf } from './task-paths.ts'
+import { withUser } from './record.ts'
+import { serviceOfUser, userOf } from './users.ts'
 
 const { MISSING, EMPTY, CONTENT, NETWORK } = v1.PathCopy.State
 const FORMER_USERS_MAX = 16
@@ -108,10 +108,7 @@ function withCurrentUsers(tx: ReadTx, path: string, copy: PathCopy): PathCopy {
   const users = new Set([...services, ...containers.map(userOf)])
   const gone = copy.users.filter(user => !users.has(user))
   const formerUsers = [...new Set([...copy.formerUsers, ...gone])].slice(-FORMER_USERS_MAX)
-  // Copies of files that were made under a 0.4 leader are not recorded yet.
-  const [writer] = containers
-  const marked = writer && !copy.fileDigest ? withFileCopy(copy, writer, path) : copy
-  return { ...marked, users: [...users], formerUsers }
+  return { ...copy, users: [...users], formerUsers }
 }
 
 function stillMounts(tx: ReadTx, user: string, path: string): boolean {

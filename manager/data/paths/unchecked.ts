@@ -3,6 +3,7 @@
 import { make } from '../../../proto/codec.ts'
 import { type Node, NodeState, type Service, type Task, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { pathsOfTask } from '../../../services/data/selections.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import {
   type BoundPath,
@@ -10,16 +11,15 @@ import {
   isVolatile,
   isWithin,
   normalPath,
-} from '../../../services/model/host-path.ts'
-import { isAgentUp } from '../../../services/model/node.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isGlobal } from '../../../services/model/service.ts'
-import { nodeMatches, satisfies } from '../../../services/model/task-constraints.ts'
+} from '../../../services/data/host-path.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { isGlobal } from '../../../services/service/service.ts'
+import { nodeMatches, satisfies } from '../../../services/task/constraints.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { type DataMount, dataMounts } from '../mount-changes.ts'
-import { createdAtMs } from '../../../services/model/task.ts'
+import { createdAtMs, isPerNode } from '../../../services/task/task.ts'
 import type { PathSurvey } from './surveyed.ts'
-import { isPerNode, pathsOfTask } from './task-paths.ts'
 
 /** A service that mounts a new path, which a node that is down may have. */
 export interface UncheckedPath {
@@ -51,7 +51,7 @@ export function awaitDownNodes(
       const names = namesText(down.map(nodeName))
       const text = force
         ? `path ${path} starts empty, although ${names} could not be checked for its data`
-        : uncheckedReason(path, names, true)
+        : uncheckedReason(path, names, nameOf(service))
       return { service: nameOf(service), text }
     })
   })
@@ -63,8 +63,8 @@ export function awaitDownNodesForContainer(tx: Tx, task: Task): void {
     if (!isOnClientNode(tx, task)) recordUnchecked(tx, path, downNodes(eligibleNodes(tx, task)))
 }
 
-export function uncheckedReason(path: string, nodes: string, isService: boolean): string {
-  const force = isService ? ', or run: skein service update --force SERVICE' : ''
+export function uncheckedReason(path: string, nodes: string, service?: string): string {
+  const force = service ? `, or run: skein service update --force ${service}` : ''
   return `no available node has path ${path}, and ${nodes} could not be checked; wait until all nodes are up or, to start empty, create the directory on the node where it should run${force}`
 }
 

@@ -1,9 +1,9 @@
 // A task may leave an empty directory behind only if a check follows the last write to it. All
 // users of a path share the time of its last check, so that time alone does not prove this.
 import { type Node, type PathCopy, type Task, TaskState } from '../../../proto/index.ts'
-import { isReady } from '../../../services/model/node.ts'
-import { appliedAtMs, holdsResources, isDesired } from '../../../services/model/task.ts'
-import { userOf } from './task-paths.ts'
+import { isReady } from '../../../services/node/node.ts'
+import { appliedAtMs, holdsResources, isDesired } from '../../../services/task/task.ts'
+import { userOf } from './users.ts'
 
 export interface WriterContext {
   node(id: string): Node | undefined

@@ -1,5 +1,5 @@
 // Added replicas share a volume's only copy, as on one engine, unless the spec declares separate
-// copies. The choice is stored in the volume, so that an older leader follows it too.
+// copies. The choice is stored in the volume.
 import { make } from '../../../proto/codec.ts'
 import {
   type Mount,
@@ -13,15 +13,16 @@ import {
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { holdsDatabase, isPerTask, storedRecords } from '../../../services/model/databases.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { isJob, maxReplicas } from '../../../services/model/service.ts'
-import { dataSlotName, isDesired } from '../../../services/model/task.ts'
+import { serviceVolumeClaims, serviceVolumes } from '../../../services/data/selections.ts'
+import { holdsDatabase, isPerTask, storedRecords } from '../../../services/data/databases.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { isJob, maxReplicas } from '../../../services/service/service.ts'
+import { dataSlotName, isDesired } from '../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { DataRisk } from '../risks.ts'
 import { isOfService } from './home.ts'
-import { literalVolumes, serviceVolumes } from './mounted.ts'
 import { homeNodeIds } from './restore/state.ts'
+import { hasOtherUsers } from './slot-home.ts'
 
 /** Each service's earlier version, by ID. */
 type ChangedServices = ReadonlyMap<string, Service | undefined>
@@ -79,10 +80,9 @@ function* replicaMounts(tx: ReadTx, changed: ChangedServices): Generator<Replica
     if (!spec || isJob(spec)) continue
     const accepted =
       before && replicasOf(before.spec) >= replicasOf(spec) ? serviceVolumes(before.spec) : []
-    for (const mount of spec.task?.container?.mounts ?? []) {
-      const [name] = literalVolumes([mount])
-      const [volume] = name ? tx.byName('volume', name) : []
-      if (name && volume) yield { id, spec, mount, volume, isAccepted: accepted.includes(name) }
+    for (const { name, mount } of serviceVolumeClaims(spec)) {
+      const [volume] = tx.byName('volume', name)
+      if (volume) yield { id, spec, mount, volume, isAccepted: accepted.includes(name) }
     }
   }
 }
@@ -101,14 +101,7 @@ function isDatabase(tx: ReadTx, { id, spec, mount }: ReplicaMount): boolean {
 
 function belongsToSlots(tx: ReadTx, volume: Volume, id: string, spec: ServiceSpec): boolean {
   const hasSlot = volume.copies.some(({ owner }) => isOfService(owner, `${specName(spec)}.1`))
-  return hasSlot && !hasOtherUsers(tx, volume, id)
-}
-
-function hasOtherUsers(tx: ReadTx, volume: Volume, id: string): boolean {
-  const name = specName(volume.spec)
-  return tx
-    .list('service')
-    .some(it => it.id !== id && !it.oneOff && serviceVolumes(it.spec).includes(name))
+  return hasSlot && !hasOtherUsers(tx, specName(volume.spec), id)
 }
 
 /** The slots keep their records, which lets them return to separate copies. */
@@ -126,7 +119,7 @@ function separate(tx: Tx, volume: Volume, id: string, spec: ServiceSpec): void {
     .filter(task => isDesired(task) && task.slot > 0)
     .toSorted((a, b) => a.slot - b.slot)
   const isOfSlot = ({ owner }: VolumeCopy): boolean => isOfService(owner, `${specName(spec)}.1`)
-  const keepsShared = hasOtherUsers(tx, volume, id)
+  const keepsShared = hasOtherUsers(tx, specName(volume.spec), id)
   let { copies } = volume
   for (const nodeId of new Set(copies.flatMap(copy => (copy.unclaimed ? [] : copy.nodeId)))) {
     const here = copies.filter(copy => copy.nodeId === nodeId && !copy.unclaimed)

@@ -1,12 +1,12 @@
 // Warnings about a service's volumes, returned in the response to a deploy.
 import type { Service, ServiceSpec, Volume } from '../../../proto/index.ts'
-import { referenceTo } from '../../../services/model/node.ts'
-import { nodeNameOf, specName } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { isGlobal } from '../../../services/model/service.ts'
+import { serviceVolumes } from '../../../services/data/selections.ts'
+import { referenceTo } from '../../../services/node/node.ts'
+import { nodeNameOf, specName } from '../../../services/kinds/object-names.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { isGlobal } from '../../../services/service/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { lastSlotHome } from './layout-notices.ts'
-import { serviceVolumes } from './mounted.ts'
+import { slotHome } from './slot-home.ts'
 
 /**
  * Returns advice for volumes whose data is in a location that the user may not expect. The
@@ -30,7 +30,7 @@ function adviceOn(
 ): string | undefined {
   // The deploy plan already shows where a relative path is stored.
   if (PATH_LABEL in (volume.spec?.annotations?.labels ?? {})) return undefined
-  const { nodeIds, isUnsettled } = lastSlotHome(tx, service, source)
+  const { nodeIds, isUnsettled } = slotHome(tx, service, source)
   const hosts = nodeIds.map(nodeId => nodeNameOf(tx, nodeId)).toSorted()
   if (service.spec && isGlobal(service.spec))
     return hosts.length === 0

@@ -1,10 +1,10 @@
 // Finds the slots that keep anonymous volumes, and maintains their records.
 import { make } from '../../../proto/codec.ts'
 import { v1, type Volume, type VolumeMove } from '../../../proto/index.ts'
-import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { serviceVolumes } from '../../../services/data/selections.ts'
+import { keptVolumesOf } from '../../../services/data/kept-volumes.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
-import { serviceVolumes } from './mounted.ts'
 import { isKeptVolume, type KeptSlot, volumesOfSlot } from '../../state/kept-volume-objects.ts'
 
 /** Returns the slots of replicated services that keep anonymous volumes. */

@@ -1,18 +1,18 @@
 // A move or restore recreates standalone containers, and the new ones get new anonymous volumes.
 import type { Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { isStandalone, taskName } from '../../../services/model/task.ts'
+import { anonymousVolumes } from '../../../services/data/selections.ts'
+import { isStandalone, taskName } from '../../../services/task/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { needsForce } from '../risks.ts'
 import { probeStorage } from './backup/probe.ts'
 import { uploadLoss, writtenLoss } from './container-uploads.ts'
-import { containerVolumes } from './mounted.ts'
 import { tasksUsingAny } from './users.ts'
 
 const FORCED_COMMANDS = {
-  move: 'skein volume move --force VOLUME --to NODE',
-  restore: 'skein volume restore --force VOLUME',
+  move: (volume: string) => `skein volume move --force ${volume} --to NODE`,
+  restore: (volume: string) => `skein volume restore --force ${volume}`,
 } as const
 
 type ContainerDataDeps = AgentStreamDeps & { readonly store: Pick<Store, 'view'> }
@@ -28,7 +28,9 @@ export async function requireRecreatable(
   operation: 'move' | 'restore',
 ): Promise<void> {
   const users = deps.store.view(tx => tasksUsingAny(tx, volumes, nodeId))
-  for (const task of users.filter(isStandalone)) await requireRecreatableTask(deps, task, operation)
+  const volume = volumes.length === 1 ? volumes[0] : undefined
+  for (const task of users.filter(isStandalone))
+    await requireRecreatableTask(deps, task, operation, volume)
 }
 
 /** Like requireRecreatable(), for one container. */
@@ -36,13 +38,14 @@ export async function requireRecreatableTask(
   deps: ContainerDataDeps,
   task: Task,
   operation: 'move' | 'restore',
+  volume = 'VOLUME',
 ): Promise<void> {
   const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
   const loss =
     (container && (await uploadLoss(deps, container, task))) ||
     (operation === 'move' && (await writtenLoss(deps, task))) ||
     (await anonymousVolumeLoss(deps, task))
-  if (loss) throw needsForce(loss, FORCED_COMMANDS[operation])
+  if (loss) throw needsForce(loss, FORCED_COMMANDS[operation](volume))
 }
 
 /** Returns a warning for each container that a forced operation recreates without these checks. */
@@ -60,8 +63,8 @@ export function recreationWarnings(
 }
 
 async function anonymousVolumeLoss(deps: ContainerDataDeps, task: Task): Promise<string> {
-  for (const [target, volume] of Object.entries(task.status?.anonymousVolumes?.names ?? {})) {
-    if (containerVolumes(task.engine?.config).some(({ name }) => name === volume)) continue
+  for (const { name: volume, mount } of anonymousVolumes(task)) {
+    const { target } = mount
     const probed = await probeStorage(deps, task.nodeId, { volume, directory: '' })
     const what = `the anonymous volume of container ${taskName(task)} at ${target}`
     if (!probed) throw new StatusError('Unavailable', `failed to check whether ${what} is empty`)

@@ -3,8 +3,8 @@ import type { StandaloneContainer, Task } from '../../../proto/index.ts'
 import { inlineFileLoss } from '../../../services/docker/containers/inline-files.ts'
 import { unstoredUpload } from '../../../services/docker/containers/stored-files.ts'
 import { writtenFileLoss } from '../../../services/docker/containers/written-files.ts'
-import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { COMPOSE_LABEL, recreateCommand } from '../../../services/project/compose-project.ts'
+import { taskName } from '../../../services/task/task.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 import { requestEngine } from '../../nodes/engines/engine-query.ts'
 
@@ -23,7 +23,7 @@ export async function uploadLoss(
   const loss = await queryLayer(deps, task, inlineFileLoss, meta?.createdAtMs)
   return (
     loss &&
-    `container ${taskName(task)} ${loss}, because an earlier version of Skein did not store Compose's inline secrets and configs; first run: docker compose up -d --force-recreate SERVICE`
+    `container ${taskName(task)} ${loss}, because an earlier version of Skein did not store Compose's inline secrets and configs; first run: ${recreateCommand(spec.annotations.labels)}`
   )
 }
 

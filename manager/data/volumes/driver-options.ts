@@ -10,14 +10,14 @@ import {
   type Volume,
 } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { isRunningAsDesired } from '../../../services/model/task.ts'
+import { isRunningAsDesired } from '../../../services/task/task.ts'
 import {
   isReplaceable,
   driverName,
   hasSameSettings,
   isMountOnly,
   settingsOf,
-} from '../../../services/model/volume-driver.ts'
+} from '../../../services/data/volume-driver.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import type { FoundVolume } from './discovery.ts'
 

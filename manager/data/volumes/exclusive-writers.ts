@@ -1,12 +1,12 @@
 // The scheduler and the fence cover only mounts that declare a volume exclusive, so any other
 // writer is rejected.
 import { MountType, type Service, type StandaloneContainer } from '../../../proto/index.ts'
-import { labelledExclusive } from '../../../services/model/fencing.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { claimsOf } from '../../../services/data/task-claims.ts'
+import { labelledExclusive } from '../../../services/data/fencing.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { dataMounts } from '../mount-changes.ts'
 import type { DataRisk } from '../risks.ts'
-import { containerVolumes, mayWriteTo } from './mounted.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
 interface VolumeWriter {
@@ -93,9 +93,9 @@ function serviceWriters(workload: Service | undefined): readonly VolumeWriter[] 
 function containerWriters(tx: ReadTx, workload: StandaloneContainer): readonly VolumeWriter[] {
   const task = tx.get('task', workload.taskId)
   if (!task) return []
-  return containerVolumes(task.engine?.config).flatMap(({ name }) => {
+  return claimsOf(task).flatMap(({ kind, name, writes }) => {
     const isExclusive = labelledExclusive(task).includes(name)
-    return isExclusive || mayWriteTo(task, name)
+    return kind === 'named' && (isExclusive || writes)
       ? { workload, volume: name.toLowerCase(), isExclusive }
       : []
   })

@@ -1,24 +1,19 @@
 // An exclusive volume can be used by only one task in the cluster at a time, regardless of where
 // its data is.
 import { SetMap } from '../../../runtime/collections.ts'
-import {
-  MountType,
-  type Node,
-  NodeRole,
-  type StandaloneContainerSpec,
-  type Task,
-} from '../../../proto/index.ts'
+import { type Node, type StandaloneContainerSpec, type Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { containerVolumeNames } from '../../../services/data/selections.ts'
+import { claimsOf } from '../../../services/data/task-claims.ts'
 import {
   EXCLUSIVE_LABEL,
   hasExclusiveVolume,
   labelledExclusive,
-} from '../../../services/model/fencing.ts'
-import { hasEnforcedLeases, isLostNode, runsEarlierRelease } from '../../../services/model/node.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
+} from '../../../services/data/fencing.ts'
+import { hasEnforcedLeases, isLostNode } from '../../../services/node/node.ts'
+import { isTerminal, observedState } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { containerVolumes, expandedMounts } from './mounted.ts'
-import { isStandbyFor } from '../../../services/model/standby.ts'
+import { isStandbyFor } from '../../../services/task/standby.ts'
 
 /**
  * Tracks which tasks hold each exclusive volume, including placements that the store has not
@@ -71,31 +66,12 @@ export function mayShareVolumes(task: Task, holder: Task, node: Node | undefined
   return isStandbyFor(task, holder) && !isLostNode(node)
 }
 
-/**
- * Whether a manager runs a release before 0.5. As the leader, it would start a prepared task after
- * a minute, even if the task's predecessor is still running.
- */
-export function hasEarlierManager(nodes: readonly Node[]): boolean {
-  return nodes.some(
-    ({ role, spec, description }) =>
-      (role === NodeRole.MANAGER || spec?.role === NodeRole.MANAGER) &&
-      runsEarlierRelease({ description }),
-  )
-}
-
-/** Whether the task's exclusive volumes allow assigning it to the node, according to the store. */
-export function exclusiveVolumesFree(
-  tx: ReadTx,
-  task: Task,
-  nodeId: string,
-  volumes: ExclusiveVolumes,
-): boolean {
+/** Whether the task's exclusive volumes allow assigning it, according to the store. */
+export function exclusiveVolumesFree(tx: ReadTx, task: Task, volumes: ExclusiveVolumes): boolean {
   return volumes.conflicts(task).every(({ taskId }) => {
     const other = tx.get('task', taskId)
     const node = other && tx.get('node', other.nodeId)
-    if (!other || !mayUseVolumes(other, node)) return true
-    if (!mayShareVolumes(task, other, node)) return false
-    return other.nodeId === nodeId || !hasEarlierManager(tx.list('node'))
+    return !other || !mayUseVolumes(other, node) || mayShareVolumes(task, other, node)
   })
 }
 
@@ -105,18 +81,16 @@ export function exclusiveVolumesFree(
  */
 export function exclusiveVolumes(task: Task): readonly string[] {
   if (!hasExclusiveVolume(task)) return []
-  const mounted = expandedMounts(task)
-    .filter(({ type, source, volumeExclusive }) => {
-      return type === MountType.VOLUME && source !== '' && volumeExclusive
-    })
-    .map(({ source }) => source)
+  const mounted = claimsOf(task)
+    .filter(({ kind, mount }) => kind === 'named' && mount.volumeExclusive)
+    .map(({ name }) => name)
   return [...mounted, ...labelledExclusive(task)].map(name => name.toLowerCase())
 }
 
 /** @throws StatusError InvalidArgument if the label lists a volume that is not mounted */
 export function checkExclusiveLabel({ task, engineConfig }: StandaloneContainerSpec): void {
   const names = labelledExclusive({ spec: task })
-  const mounted = new Set(containerVolumes(engineConfig).map(({ name }) => name))
+  const mounted = new Set(containerVolumeNames(engineConfig))
   for (const name of names)
     if (!mounted.has(name))
       throw new StatusError(

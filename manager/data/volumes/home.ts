@@ -1,7 +1,7 @@
 import { v1, type Volume, type VolumeCopy } from '../../../proto/index.ts'
-import { isRemote } from '../../../services/model/volume-driver.ts'
-import { isReverting } from '../../../services/model/seed.ts'
-import { backupsOf } from '../../../services/model/backup-destinations.ts'
+import { isRemote } from '../../../services/data/volume-driver.ts'
+import { isReverting } from '../../../services/project/seed.ts'
+import { backupsOf } from '../../../services/backup/destinations.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 
 /** The properties of a task that determine which copy of a volume it uses. */

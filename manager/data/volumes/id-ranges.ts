@@ -2,7 +2,7 @@
 // application could not access its own data.
 import type { Node, Task, Volume } from '../../../proto/index.ts'
 import { fromBody, objectOf, textOf } from '../../../services/docker/containers/run-body.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { tasksThatUsed } from './users.ts'
 

@@ -1,10 +1,8 @@
 // The identity of a volume's data. Backups carry it, so that new data under an old name neither
 // expires the backups of the earlier data nor is mistaken for it.
 import type { Volume } from '../../../proto/index.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
-import type { ReadTx } from '../../state/store/types.ts'
 import { homeNodeIds } from './restore/state.ts'
-import { backupsOf, mapBackups } from '../../../services/model/backup-destinations.ts'
+import { backupsOf, mapBackups } from '../../../services/backup/destinations.ts'
 
 /** A volume's first data has the ID of the volume. */
 export function dataIdOf({ id, dataId }: Volume): string {
@@ -49,13 +47,12 @@ function withBackupsDue(volume: Volume, nowMs: number): Volume {
  * used, the volume has other data.
  */
 export function withCopiesReplaced(
-  tx: ReadTx,
   volume: Volume,
   copies: Volume['copies'],
   deps: { readonly nowMs: number; newId(): string },
 ): Volume {
   const after = { ...volume, copies }
-  if (!volume.backup || !mayWrite(tx, 'dataIds')) return after
+  if (!volume.backup) return after
   const [home] = homeNodeIds(volume)
   const isSame = home === undefined || homeNodeIds(after).includes(home)
   return isSame ? after : withOtherData(after, deps.newId(), deps.nowMs)

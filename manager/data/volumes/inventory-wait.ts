@@ -1,19 +1,18 @@
 // Ends the wait of a restored cluster's volumes for the nodes to report their copies, and that
 // of its network storage for them to stop their newer containers.
 import type { Node } from '../../../proto/index.ts'
-import { INVENTORY_WAIT_MS } from '../../../services/model/restored-copy.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
+import { INVENTORY_WAIT_MS } from '../../../services/data/restored-copy.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
+import type { LoopWriter } from '../../controller/writer.ts'
 import { homeNodeIds } from './restore/state.ts'
-import { isEngineUp, runsEarlierRelease } from '../../../services/model/node.ts'
-import { isAbsentSurvivor } from '../../../services/model/restore-hold.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
+import { isAbsentSurvivor } from '../../../services/node/restore-hold.ts'
 
 export class InventoryWait {
   readonly #deps: LoopDeps
   readonly #listed = new Set<string>()
   /** When each volume's wait ends, in monotonic time. A new leader starts the wait again. */
   readonly #endsMs = new Map<string, number>()
-  #nodeEndsMs = new Map<string, number>()
 
   constructor(deps: LoopDeps) {
     this.#deps = deps
@@ -26,24 +25,21 @@ export class InventoryWait {
 
   reset(): void {
     this.#listed.clear()
-    this.#nodeEndsMs.clear()
     this.#endsMs.clear()
   }
 
   /** @returns when the remaining waits end, in Unix milliseconds */
   async release(writer: LoopWriter): Promise<readonly number[]> {
-    return [...(await this.#releaseNodes(writer)), ...(await this.#releaseVolumes(writer))]
+    await this.#releaseNodes(writer)
+    return this.#releaseVolumes(writer)
   }
 
-  async #releaseNodes(writer: LoopWriter): Promise<readonly number[]> {
-    const { store, clock } = this.#deps
+  /** An absent node is awaited until it is removed: it may only lack the managers' address. */
+  async #releaseNodes(writer: LoopWriter): Promise<void> {
+    const { store } = this.#deps
     const nodes = store.view(tx => tx.list('node')).filter(node => node.lostChanges?.mayWrite)
-    const nowMs = clock.monotonic()
-    const endOf = (id: string): number => this.#nodeEndsMs.get(id) ?? nowMs + INVENTORY_WAIT_MS
-    this.#nodeEndsMs = new Map(nodes.filter(mayNeverReport).map(({ id }) => [id, endOf(id)]))
     const isOver = (node: Node): boolean =>
-      node.description?.settledRestoreMs === node.lostChanges?.untilMs ||
-      (mayNeverReport(node) && endOf(node.id) <= nowMs)
+      node.description?.settledRestoreMs === node.lostChanges?.untilMs
     await writer.all(nodes.filter(isOver), {
       subject: ({ id }) => ({ kind: 'node', id }),
       change(tx, { id }) {
@@ -52,9 +48,6 @@ export class InventoryWait {
           tx.update('node', { ...node, lostChanges: { ...node.lostChanges, mayWrite: false } })
       },
     })
-    return [...this.#nodeEndsMs.values()]
-      .filter(endMs => endMs > nowMs)
-      .map(endMs => clock.now() + Math.ceil(endMs - nowMs))
   }
 
   async #releaseVolumes(writer: LoopWriter): Promise<readonly number[]> {
@@ -74,8 +67,7 @@ export class InventoryWait {
     const isComplete = store.view(tx => tx.list('node').every(({ id }) => this.#listed.has(id)))
     const nowMs = clock.monotonic()
     const waits = waiting.map(({ id }) => {
-      const endMs = this.#endsMs.get(id) ?? nowMs + INVENTORY_WAIT_MS
-      this.#endsMs.set(id, endMs)
+      const endMs = this.#endsMs.getOrInsert(id, nowMs + INVENTORY_WAIT_MS)
       return { id, leftMs: isComplete ? 0 : Math.ceil(endMs - nowMs) }
     })
     await writer.all(
@@ -90,9 +82,4 @@ export class InventoryWait {
     )
     return waits.flatMap(({ leftMs }) => (leftMs > 0 ? clock.now() + leftMs : []))
   }
-}
-
-/** An absent node is awaited until it is removed, because it may only lack the managers' address. */
-function mayNeverReport(node: Node): boolean {
-  return !node.status?.leftBehind && runsEarlierRelease(node)
 }

@@ -1,43 +1,26 @@
 // Tells the user whether a service's replicas share a volume, unless the spec says so already.
 import type { Mount, Service, ServiceSpec, Volume } from '../../../proto/index.ts'
+import { serviceVolumeClaims } from '../../../services/data/selections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { isGlobal, maxReplicas } from '../../../services/model/service.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { dataSlotName, isDesired } from '../../../services/model/task.ts'
+import { nameOf, nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { isGlobal, maxReplicas } from '../../../services/service/service.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
+import { dataSlotName, isDesired } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { declaresCopies, sharedSetting } from './added-replicas.ts'
-import { homeOf, type VolumeHome } from './home.ts'
-import { declaredSharing, literalVolumes, serviceVolumes } from './mounted.ts'
+import { slotHome } from './slot-home.ts'
 
 export function layoutNotices(tx: ReadTx, service: Service): readonly string[] {
   const { spec } = service
   if (!spec || isGlobal(spec) || (maxReplicas(spec) ?? 1) < 2) return []
-  const notices = (spec.task?.container?.mounts ?? []).flatMap(mount => {
-    const [name] = literalVolumes([mount])
-    if (name === undefined) return []
+  const notices = serviceVolumeClaims(spec).flatMap(({ name, mount }) => {
     const [volume] = tx.byName('volume', name)
     if (mount.volumeShared === undefined) return defaultLayout(tx, service, spec, mount, name) ?? []
     if (!volume) return []
     return (mount.volumeShared ? separateCopies : leavingReplicas)(tx, service, volume) ?? []
   })
   return [...new Set(notices)]
-}
-
-/** Locates a volume's data for the service's highest slot. */
-export function lastSlotHome(tx: ReadTx, service: Service, name: string): VolumeHome {
-  const { id, spec } = service
-  const slots = (spec && maxReplicas(spec)) ?? 1
-  return homeOf(tx.byName('volume', name)[0], {
-    owner: `${nameOf(service)}.${slots || 1}`,
-    kind: 'slot',
-    slots,
-    isAlone: tx
-      .list('service')
-      .every(it => it.id === id || !serviceVolumes(it.spec).includes(name)),
-    shared: declaredSharing(spec?.task, name),
-  })
 }
 
 function defaultLayout(
@@ -51,7 +34,7 @@ function defaultLayout(
   // The deploy plan already shows where a relative path is stored.
   if (mount.source !== name || PATH_LABEL in (volume?.spec?.annotations?.labels ?? {}))
     return undefined
-  const { owner, nodeIds, isUnsettled } = lastSlotHome(tx, service, name)
+  const { owner, nodeIds, isUnsettled } = slotHome(tx, service, name)
   if (owner === undefined || isUnsettled) return undefined
   const tasks = `${maxReplicas(spec)} tasks of ${nameOf(service)}`
   const choice = `set ${sharedSetting(spec, name)} to true to keep one copy, or to false for a copy per replica`

@@ -1,8 +1,8 @@
 // Reads and changes the marks of a volume or host path. See DataMark.
 import type { DataMark, Volume } from '../../../proto/index.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { bindDevice } from '../../../services/model/volume-driver.ts'
+import { directoryOn } from '../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { bindDevice } from '../../../services/data/volume-driver.ts'
 
 interface Marked {
   readonly marks: readonly DataMark[]

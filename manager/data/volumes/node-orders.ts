@@ -11,7 +11,7 @@ import type { Clock } from '../../../runtime/clock.ts'
 import type { Duplex } from '../../../runtime/duplex.ts'
 import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
 
 /**

@@ -1,9 +1,9 @@
 // When a volume's data is lost or missing, a copy that no task uses may have all of it: the host
 // has joined as a new node, or the cluster was restored to a time before a move.
 import { FixKind, type Node, type Volume } from '../../../proto/index.ts'
-import { fixCommand, fixStep } from '../../../services/model/fix-steps.ts'
-import { referenceTo } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { fixCommand, fixStep } from '../../../services/status/fix-steps.ts'
+import { referenceTo } from '../../../services/node/node.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { findMark } from './marks.ts'
 import { homeNodeIds } from './restore/state.ts'
 

@@ -6,9 +6,11 @@ import {
   type VolumeSpec,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import type { DataClaim } from '../../../services/data/claims.ts'
+import { anonymousVolumes, mountedVolumes } from '../../../services/data/selections.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { ownerOf, ownerOfMounted } from '../../state/owner.ts'
-import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../../services/data/bound-volume.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import {
   copiesAfter,
@@ -18,12 +20,10 @@ import {
   isSlotDataHeld,
   ownerOn,
 } from './home.ts'
-import { type MountedVolume, mountedVolumes } from './mounted.ts'
 import { hasWrongDataOn } from './restore/state.ts'
 import type { VolumeIndex } from './volume-index.ts'
 import { withCopiesReplaced } from './identity.ts'
-import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
-import { isDesired, taskName } from '../../../services/model/task.ts'
+import { dataSlotName, isDesired, taskName } from '../../../services/task/task.ts'
 import { withSupersededCopy } from './superseded.ts'
 import { tasksUsing } from './users.ts'
 
@@ -44,7 +44,7 @@ export function volumesAllow(
   nodeId: string,
   volumes: VolumeIndex,
 ): boolean {
-  const anonymous = anonymousVolumeNames(task).flatMap(name => tx.byName('volume', name))
+  const anonymous = anonymousVolumes(task).flatMap(({ name }) => tx.byName('volume', name))
   if (task.awaitsMove === '' && anonymous.some(each => isSlotDataHeld(each, nodeId))) return false
   return mountedVolumes(task).every(mounted => {
     const [volume] = tx.byName('volume', mounted.name)
@@ -62,21 +62,21 @@ export function volumesAllow(
  */
 export function createdVolumes(tx: ReadTx, task: Task): VolumeSpec[] {
   return mountedVolumes(task)
-    .filter(mounted => !isDescribed(mounted))
+    .filter(mounted => !isDescribed(specOf(mounted)))
     .flatMap(({ name }) => {
       const [volume] = tx.byName('volume', name)
       const spec = boundDirectory(volume) ? undefined : volume?.spec
-      const { annotations = null, driver = '', options = {} } = spec ?? {}
-      const described = { driver, options, labels: annotations?.labels ?? {} }
-      return spec && isDescribed(described) ? [spec] : []
+      return spec && isDescribed(spec) ? [spec] : []
     })
 }
 
-function isDescribed({
-  driver,
-  options,
-  labels,
-}: Pick<MountedVolume, 'driver' | 'options' | 'labels'>): boolean {
+function specOf({ name, mount }: DataClaim): VolumeSpec {
+  const annotations = { name, labels: mount.volumeLabels }
+  return { annotations, driver: mount.volumeDriver, options: mount.volumeOptions }
+}
+
+function isDescribed({ annotations, driver, options }: VolumeSpec): boolean {
+  const labels = annotations?.labels ?? {}
   return driver !== '' || Object.keys(options).length > 0 || Object.keys(labels).length > 0
 }
 
@@ -88,13 +88,13 @@ export function recordVolumes(tx: Tx, task: Task, deps: RecordDeps): void {
   const { volumes, nowMs } = deps
   for (const mounted of mountedVolumes(task)) {
     const [volume] = tx.byName('volume', mounted.name)
-    const owner = ownerOn(task.nodeId, volumes.home(task, mounted, volume), mounted.owner)
+    const owner = ownerOn(task.nodeId, volumes.home(task, mounted, volume), dataSlotName(task))
     const before = volume?.copies ?? []
     const copies = copiesAfter(before, { owner }, task.nodeId, nowMs)
     if (copies === before) continue
     const firstUsedAtMs = volume?.firstUsedAtMs || nowMs
     if (volume) {
-      let after = { ...withCopiesReplaced(tx, volume, copies, deps), firstUsedAtMs }
+      let after = { ...withCopiesReplaced(volume, copies, deps), firstUsedAtMs }
       for (const nodeId of abandonedNodeIds(tx, task, volume, copies))
         after = withSupersededCopy(tx, after, { nodeId, moveId: deps.newId(), sinceMs: nowMs })
       tx.update('volume', after)
@@ -145,19 +145,19 @@ export function homeVolume(
 export function volumeWithoutCopies(
   tx: ReadTx,
   task: Task,
-  mounted: MountedVolume,
+  mounted: DataClaim,
   id: string,
 ): Volume {
   return withOwner(tx, task, newVolume(mounted, id, [], 0))
 }
 
 function newVolume(
-  { name, driver, options, labels }: MountedVolume,
+  mounted: DataClaim,
   id: string,
   copies: readonly VolumeCopy[],
   firstUsedAtMs: number,
 ): Volume {
-  const spec = { annotations: { name, labels }, driver, options }
+  const spec = specOf(mounted)
   return { ...make(v1.Volume, { id, spec }), copies: [...copies], firstUsedAtMs }
 }
 

@@ -1,12 +1,12 @@
 // Replicas either have a copy of one volume on each of their nodes, or a volume for each slot.
 import type { Service, Volume } from '../../../proto/index.ts'
 import { SLOT_SUFFIX } from '../../../services/compose/x-skein/volumes.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { maxReplicas } from '../../../services/model/service.ts'
+import { serviceVolumes } from '../../../services/data/selections.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../../services/service/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { dataMounts } from '../mount-changes.ts'
 import { isOfService } from './home.ts'
-import { serviceVolumes } from './mounted.ts'
 
 /** Returns the service whose replicas each use their own copy of the volume. */
 export function serviceWithCopies(tx: ReadTx, volume: Volume): Service | undefined {

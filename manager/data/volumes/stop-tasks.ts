@@ -8,8 +8,8 @@ import {
   type VolumeMove,
   type Wait,
 } from '../../../proto/index.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { nameOf, nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { stopTogether, type TaskStop } from '../../gate/stop.ts'
 import { withKeptFiles } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'

@@ -1,6 +1,6 @@
 // A replica that starts elsewhere without its data leaves a copy under the volume's name.
 import { v1, type Volume } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { markedSource, marksExcept } from './marks.ts'
 import { boundedLeftovers } from './restore/end.ts'

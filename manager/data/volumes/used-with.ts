@@ -5,8 +5,8 @@ import type { Revision, SecretReference, ServiceSpec, Volume } from '../../../pr
 import { equal } from '../../../runtime/equal.ts'
 import { SOURCE_LABEL, STACK_LABEL } from '../../../services/compose/stack.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
 import { homeNodeIds } from './restore/state.ts'
 import { tasksUsing } from './users.ts'
 import { ownerOf } from '../../state/owner.ts'
@@ -22,10 +22,21 @@ export function revisionForBackup(tx: ReadTx, volume: Volume): string | undefine
   const [stack] = tx.byName('stack', stackUsing(tx, volume))
   if (!stack) return undefined
   const running = runningSpecs(tx, nameOf(stack))
-  const same = revisionsOf(tx, stack.id).findLast(
+  const same = revisionsOf(tx, stack.id).filter(
     each => differences(tx, each.stack?.services ?? [], running).length === 0,
   )
-  return same?.id ?? `${stack.id}.0`
+  // A failed release may have fallen back to the images of an earlier revision.
+  const ran = same.findLast(each => equal(imagesOf(each.stack?.services ?? []), imagesOf(running)))
+  return (ran ?? same.at(-1))?.id ?? `${stack.id}.0`
+}
+
+function imagesOf(specs: readonly ServiceSpec[]): object {
+  return Object.fromEntries(
+    specs.map(spec => {
+      const { image, imageId, imageDigest } = spec.task?.container ?? {}
+      return [specName(spec), [image, imageId, imageDigest]]
+    }),
+  )
 }
 
 /** Whether the volume's stack has had other variables or secrets, as far as its history shows. */

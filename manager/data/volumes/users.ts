@@ -1,13 +1,13 @@
 // Finds the tasks that mount a volume. The result is checked before the volume is moved or removed,
 // and is shown to users.
-import type { Mount, Node, Task } from '../../../proto/index.ts'
-import { volumeOfMount } from '../../../services/model/bound-volume.ts'
-import { anonymousVolumeNames } from '../../../services/model/kept-volumes.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { isStandalone, isTerminal, observedState, taskName } from '../../../services/model/task.ts'
-import { hasFallenBack } from '../../../services/model/working-revision.ts'
+import type { Node, Task } from '../../../proto/index.ts'
+import { isDeclaredVolume } from '../../../services/data/claims.ts'
+import { mountedVolumes, serviceVolumes } from '../../../services/data/selections.ts'
+import { claimsOf } from '../../../services/data/task-claims.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { isStandalone, isTerminal, observedState, taskName } from '../../../services/task/task.ts'
+import { hasFallenBack } from '../../../services/release/working-revision.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { mountedVolumes, mountsOn, serviceVolumes, volumesOfContainer } from './mounted.ts'
 
 /** Returns the non-terminated tasks that use the node's copy of the volume. */
 export function tasksUsing(tx: ReadTx, volume: string, nodeId: string): readonly Task[] {
@@ -100,17 +100,7 @@ const isLive = (task: Task): boolean => !isTerminal(observedState(task))
  * templates and volumes whose data has not arrived yet.
  */
 function namesOf(task: Task, node: Node | undefined): readonly string[] {
-  if (task.engine !== null) return volumesOfContainer(task).map(({ name }) => name)
-  return [...declaredNames(task, node), ...anonymousVolumeNames(task)]
+  // The managers do not track a container's anonymous volumes.
+  const claims = task.engine ? claimsOf(task).filter(isDeclaredVolume) : claimsOf(task, node)
+  return claims.flatMap(({ name, isFixed }) => (name !== '' && (node || isFixed) ? name : []))
 }
-
-function declaredNames(task: Task, node: Node | undefined): readonly string[] {
-  const mounts = task.spec?.container?.mounts ?? []
-  const names = volumeNames(mounts)
-  if (!names.some(name => name.includes('{{'))) return names
-  if (!node) return mountedVolumes(task).map(({ name }) => name)
-  return volumeNames(mountsOn(task, node))
-}
-
-const volumeNames = (mounts: readonly Mount[]): readonly string[] =>
-  mounts.flatMap(mount => volumeOfMount(mount)?.name ?? [])

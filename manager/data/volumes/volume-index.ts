@@ -1,10 +1,16 @@
 import { SetMap } from '../../../runtime/collections.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1, type Service, type Task, type Volume } from '../../../proto/index.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { maxReplicas } from '../../../services/model/service.ts'
+import type { DataClaim } from '../../../services/data/claims.ts'
+import {
+  declaredSharing,
+  mountedVolumes,
+  serviceVolumes,
+} from '../../../services/data/selections.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../../services/service/service.ts'
+import { dataSlotName } from '../../../services/task/task.ts'
 import { copiesAfter, type VolumeHome, homeOf, type VolumeConsumer, ownerOn } from './home.ts'
-import { declaredSharing, literalVolumes, type MountedVolume, mountedVolumes } from './mounted.ts'
 
 /**
  * A placement that the store has not confirmed yet. The next task that mounts the volume is placed
@@ -71,12 +77,12 @@ export class VolumeIndex {
   }
 
   /** Locates the data of a volume that the task mounts. */
-  home(task: Task, mounted: MountedVolume, volume = this.volume(mounted.name)): VolumeHome {
+  home(task: Task, mounted: DataClaim, volume = this.volume(mounted.name)): VolumeHome {
     return homeOf(volume, this.#mounter(task, mounted))
   }
 
   /** Whether the task's slot is the only user of its copy of the volume. */
-  isPrivate(task: Task, mounted: MountedVolume): boolean {
+  isPrivate(task: Task, mounted: DataClaim): boolean {
     const { kind, isAlone, slots, owner } = this.#mounter(task, mounted)
     return kind === 'slot' && isAlone && (slots === 1 || this.home(task, mounted).owner === owner)
   }
@@ -91,7 +97,7 @@ export class VolumeIndex {
     for (const each of mountedVolumes(task)) {
       const key = each.name.toLowerCase()
       const planned = this.#planned.get(key) ?? new Map<string, Planned>()
-      const owner = ownerOn(nodeId, this.home(task, each), each.owner)
+      const owner = ownerOn(nodeId, this.home(task, each), dataSlotName(task))
       this.#planned.set(key, planned.set(task.id, { owner, nodeId }))
     }
   }
@@ -106,12 +112,12 @@ export class VolumeIndex {
     }
   }
 
-  #mounter(task: Task, { name, owner }: MountedVolume): VolumeConsumer {
+  #mounter(task: Task, { name }: DataClaim): VolumeConsumer {
     const ids = this.#mounting.get(name.toLowerCase())
     const { serviceId } = task.oneOffSource ?? task
     const spec = this.#services.get(serviceId)?.spec
     return {
-      owner,
+      owner: dataSlotName(task),
       kind: task.serviceId === '' ? 'container' : task.slot === 0 ? 'node' : 'slot',
       slots: (spec && maxReplicas(spec)) ?? 1,
       isAlone: ids === undefined || (ids.size === 1 && ids.has(serviceId)),
@@ -129,6 +135,5 @@ function nameOf({ spec }: Volume): string {
 function namesOf(service: Service | undefined): readonly string[] {
   // A one-off command must not turn the copies of its service's slots into shared ones.
   if (service?.oneOff) return []
-  const mounts = service?.spec?.task?.container?.mounts ?? []
-  return mounts.length === 0 ? [] : literalVolumes(mounts).map(name => name.toLowerCase())
+  return serviceVolumes(service?.spec).map(name => name.toLowerCase())
 }

@@ -2,7 +2,6 @@
 // and any attempts that this manager has missed, from the other managers.
 import type { GitRecord, GitRecordStamp } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { hasCode } from '../../../runtime/errors.ts'
 import { Loop, type LoopContext } from '../../../runtime/loop.ts'
 import type { Store } from '../../state/store/types.ts'
 import { isPreparing } from '../attempt.ts'
@@ -34,9 +33,8 @@ export function followAttempts(
       const records = await deps.fetchRecords(address, history.stamps())
       store.view(tx => history.accept(tx, records))
       if (records.length > 0) loop.triggerIn(BUSY_MS)
-    } catch (error) {
-      // A manager of the previous release has no history.
-      if (!hasCode(error, 'Unimplemented')) loop.triggerIn(RETRY_MS)
+    } catch {
+      loop.triggerIn(RETRY_MS)
     }
   }
   const pass = async (): Promise<void> => {

@@ -1,7 +1,7 @@
 // TLS does not pass an expired client certificate to the server. A node whose certificate expired
 // while it was offline therefore sends the certificate in the request body, and signs the request
 // with the certificate's key.
-import { X509Certificate, createHash, verify } from 'node:crypto'
+import { hash, verify, X509Certificate } from 'node:crypto'
 import { verifyNodeCertificate } from '../../../proto/certificate.ts'
 import type { IssueCertificateRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
@@ -10,7 +10,7 @@ import { rootsOf } from './rotation.ts'
 
 /** Hashes a CSR. The node object stores this digest for its most recent certificate request. */
 export function requestDigest(csrPem: string): string {
-  return createHash('sha256').update(csrPem).digest('base64url')
+  return hash('sha256', csrPem, 'base64url')
 }
 
 /**

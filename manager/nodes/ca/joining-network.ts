@@ -1,10 +1,11 @@
 // Checks the network of a joining host against the cluster, before the host becomes a node.
 import type { JoiningNetwork, Network } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { isLostNode } from '../../../services/model/node.ts'
-import { displayName, nodeName } from '../../../services/model/object-names.ts'
-import { DEFAULT_POOLS, overlappingRoutes } from '../../allocator/subnet.ts'
+import { isLostNode } from '../../../services/node/node.ts'
+import { displayName, nodeName } from '../../../services/kinds/object-names.ts'
+import { overlappingRoutes } from '../../allocator/subnet.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { addressPoolsOf } from '../../../services/net/subnets.ts'
 
 /** Bounds on the work for one request and on the size of the response. */
 const MAX_ROUTES = 1_000
@@ -66,8 +67,7 @@ function networkConflicts(network: Network, routes: readonly string[]): readonly
 }
 
 function poolConflicts(tx: ReadTx, routes: readonly string[]): readonly string[] {
-  const configured = tx.cluster().spec?.defaultAddressPools ?? []
-  return (configured.length > 0 ? configured : DEFAULT_POOLS).flatMap(pool =>
+  return addressPoolsOf(tx.cluster().spec).flatMap(pool =>
     overlappingRoutes(pool, routes)
       .slice(0, 1)
       .map(

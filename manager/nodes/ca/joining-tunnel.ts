@@ -2,7 +2,7 @@
 // becomes a node.
 import type { JoiningNetwork, JoiningTunnel } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { canonicalIp } from '../../../services/net/ip.ts'
 import { WIREGUARD_PORT } from '../../../services/net/reserved-ports.ts'
 import {

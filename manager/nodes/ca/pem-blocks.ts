@@ -1,7 +1,7 @@
 // Reads certificates and private keys from PEM files, as they are saved on any operating system.
 import { type KeyObject, X509Certificate, createPrivateKey } from 'node:crypto'
 import { StatusError } from '../../../runtime/errors.ts'
-import { utf16Of } from '../../../services/format/text-file.ts'
+import { decodeFile } from '../../../services/format/text-file.ts'
 
 /** Bounds the work that one bundle can cause. */
 const MAX_BLOCKS = 20
@@ -26,7 +26,7 @@ export function invalidBundle(problem: string): StatusError {
 export function pemBlocks(files: readonly Uint8Array[]): readonly PemBlock[] {
   const blocks: PemBlock[] = []
   for (const bytes of files) {
-    const text = new TextDecoder(utf16Of(bytes)).decode(bytes)
+    const text = decodeFile(bytes)
     const before = blocks.length
     for (const { 0: begin, 1: label = '', index } of text.matchAll(BEGIN)) {
       if (blocks.length === MAX_BLOCKS)

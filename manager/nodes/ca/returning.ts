@@ -17,10 +17,10 @@ import {
 } from '../../../proto/index.ts'
 import { sameSecret } from '../../../proto/join-token.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nodeHostName } from '../../../services/model/hostname.ts'
-import { takeoverCommands } from '../../../services/model/node.ts'
-import { requireDataOfNode } from '../../../services/model/takeover.ts'
-import { roleName } from '../../../services/model/enum-names.ts'
+import { nodeHostName } from '../../../services/net/hostname.ts'
+import { takeoverCommands } from '../../../services/node/node.ts'
+import { requireDataOfNode } from '../../../services/data/takeover.ts'
+import { roleName } from '../../../services/kinds/enum-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { requestDigest } from './expired.ts'
 import { rootsOf } from './rotation.ts'
@@ -29,7 +29,7 @@ import { hasNewerWork, needsRestoreCheck } from '../restore-hold.ts'
 
 /**
  * How long a node must have been without a session before a joining host can take over its ID. The
- * wait protects against cloned hosts: a clone of 0.3 displaces the original host's session, and the
+ * wait protects against cloned hosts: if a clone has displaced the original host's session, the
  * original's agent reconnects within a second of the clone leaving.
  */
 const QUIET_MS = 2_000

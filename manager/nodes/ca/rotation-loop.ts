@@ -1,5 +1,5 @@
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
+import { ObjectController } from '../../controller/controller.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
 import { advanceRotation } from './rotation.ts'
 import { newTokenSecret } from './token.ts'
 
@@ -7,30 +7,19 @@ const DEBOUNCE_MS = 20
 
 /** Advances a root CA rotation to its next step once all nodes have confirmed the current step. */
 export function rootRotation(deps: LoopDeps): LeaderLoop {
-  const { store, log, random } = deps
-  let isRotating = true
-  return new Reconciler(deps, {
+  const { log, random } = deps
+  return new ObjectController(deps, {
     name: 'root rotation',
     debounceMs: DEBOUNCE_MS,
-    notice: ({ kind }) => kind === 'cluster' || (isRotating && kind === 'node'),
-    reset: () => {
-      isRotating = true
-    },
-    pass: async writer => {
+    kind: 'cluster',
+    select: ({ rootCa }) => Boolean(rootCa?.nextCertificatePem),
+    decide(tx, cluster) {
       const secrets = { worker: newTokenSecret(random), manager: newTokenSecret(random) }
-      const id = store.view(tx => tx.list('cluster')[0]?.id)
-      if (id === undefined) return undefined
-      const isInProgress = await writer.one({ kind: 'cluster', id }, tx => {
-        const cluster = tx.get('cluster', id)
-        const rootCa = cluster && advanceRotation(cluster, tx.list('node'), secrets)
-        if (!cluster || !rootCa) return (cluster?.rootCa?.nextCertificatePem ?? '') !== ''
-        const tokenGeneration = cluster.tokenGeneration + (rootCa.issueNext ? 0 : 2)
-        tx.update('cluster', { ...cluster, rootCa, tokenGeneration })
-        log.info('root CA rotation advanced', { done: !rootCa.issueNext })
-        return rootCa.issueNext
-      })
-      isRotating = isInProgress ?? true
-      return undefined
+      const rootCa = advanceRotation(cluster, tx.list('node'), secrets)
+      if (!rootCa) return {}
+      const tokenGeneration = cluster.tokenGeneration + (rootCa.issueNext ? 0 : 2)
+      tx.update('cluster', { ...cluster, rootCa, tokenGeneration })
+      return { committed: () => log.info('root CA rotation advanced', { done: !rootCa.issueNext }) }
     },
   })
 }

@@ -1,6 +1,6 @@
 // The CA service. It runs on the leader; followers forward calls (daemon/api/rpc/leader-proxy.ts).
 import type { Counter, Registry } from 'prom-client'
-import { roleName } from '../../../services/model/enum-names.ts'
+import { roleName } from '../../../services/kinds/enum-names.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type Cluster,
@@ -16,7 +16,7 @@ import type { Caller, HandlersOf } from '../../../proto/service.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import type { Log } from '../../../runtime/log.ts'
 import { newId } from '../../../runtime/random.ts'
-import { requireCompatibleRelease } from '../role/earlier-release.ts'
+import { requireLogReader, requireSupportedJoin } from '../../state/peer-release.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { RateLimit } from '../../../runtime/rate-limit.ts'
 import { instruments } from '../../../runtime/instruments.ts'
@@ -27,7 +27,7 @@ import { checkJoiningNetwork } from './joining-network.ts'
 import { checkJoiningTunnel, type TunnelChecks } from './joining-tunnel.ts'
 import { type JoinAdmission, type NodeConnectivity, admit } from './returning.ts'
 import { rootsOf } from './rotation.ts'
-import { asSurvivor, withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import { asSurvivor, withoutRestoreHold } from '../../../services/node/restore-hold.ts'
 import { requireNoRestoreHold } from '../restore-hold.ts'
 
 /** Rate limit for invalid join tokens from a single address. */
@@ -210,7 +210,7 @@ async function demoteFormerManager(store: Store, { id }: Node): Promise<never> {
   )
 }
 
-/** @throws StatusError any error from admit() or requireCompatibleRelease() */
+/** @throws StatusError any error from admit(), or FailedPrecondition for an unsupported peer */
 function admitJoin(
   { clock, absentForMs = () => Infinity }: CaDeps,
   tx: ReadTx,
@@ -218,10 +218,10 @@ function admitJoin(
 ): JoinAdmission & { readonly cluster: Cluster } {
   const cluster = tx.cluster()
   const admission = admit(tx, request, { nowMs: clock.now(), absentForMs })
+  requireSupportedJoin(request)
   if (admission.role === NodeRole.MANAGER)
-    requireCompatibleRelease(cluster, request.logFormat, {
+    requireLogReader(cluster, request.logFormat, {
       name: 'this host',
-      keepsRestores: request.keepsRestores === true,
       remedy: 'join again, or join as a worker: skein swarm join-token worker',
     })
   return { ...admission, cluster }

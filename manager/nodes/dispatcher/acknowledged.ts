@@ -3,9 +3,9 @@
 // because its containers keep using the last tables that it received.
 import { type NetworkTable, type Node, NodeState, type Task } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { isDesired, isServing } from '../../../services/model/task.ts'
-import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { isDesired, isServing } from '../../../services/task/task.ts'
+import type { TrafficSource } from '../../../services/task/withdrawal.ts'
 import { isEndpointAllocated } from '../../allocator/endpoints.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { openMeshPorts } from './open-ports.ts'

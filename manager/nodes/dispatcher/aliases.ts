@@ -8,8 +8,8 @@ import type {
   ServiceEntry,
 } from '../../../proto/index.ts'
 import { memoized } from '../../../runtime/collections.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
 import { storedOwner } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -65,6 +65,7 @@ const stackNames = memoized<readonly Service[], Map<string, readonly string[]>>(
 export function aliasesOn(tx: ReadTx, service: Service, networkId: string): readonly string[] {
   const declared = (each: Service): readonly string[] =>
     namedAttachments(each).find(({ target }) => target === networkId)?.aliases ?? []
+  // Only 0.5 set `formerAliases`. Clients resolve them until the service's next update.
   if (service.predecessors.length + service.formerAliases.length === 0) return declared(service)
   const serving = service.predecessors
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])

@@ -5,12 +5,12 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
+import { isTerminal, observedState } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { NO_PEERS, type Peers, joinedPeers } from './peers.ts'
-import { writableCopies } from '../../../services/model/carried-files.ts'
+import { writableCopies } from '../../../services/project/carried-files.ts'
 import { stackCreationMs, storedOwner } from '../../state/owner.ts'
-import { priorityOf } from '../../../services/model/priority.ts'
+import { priorityOf } from '../../../services/service/priority.ts'
 
 /** The complete assignments of one node: its tasks and the objects they need. */
 export interface NodeAssignmentSet {

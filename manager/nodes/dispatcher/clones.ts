@@ -2,8 +2,8 @@
 import { type AgentInstance, type Node, NodeState } from '../../../proto/index.ts'
 import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { CLONE_REMEDY } from '../../../services/model/clone.ts'
-import { hostOfAddress } from '../../../services/model/node.ts'
+import { CLONE_REMEDY } from '../../../services/node/clone.ts'
+import { hostOfAddress } from '../../../services/node/node.ts'
 import type { SessionRegistry } from './session-registry.ts'
 import type { DispatcherSession } from './session.ts'
 
@@ -45,7 +45,6 @@ export async function checkClaim(deps: ClaimDeps, session: DispatcherSession): P
   const { clock, roster } = deps
   const { instance: claimant, nodeId } = session
   if (!claimant) return
-  const startedMs = clock.monotonic()
   let challenged: { holder: DispatcherSession; responses: number; untilMs: number } | undefined
   while (!session.hasEnded) {
     const holder = roster.get(nodeId)
@@ -68,9 +67,6 @@ export async function checkClaim(deps: ClaimDeps, session: DispatcherSession): P
     const movedMs = claimant.moved ? abandonedMs(deps, nodeId) : -Infinity
     const nowMs = clock.monotonic()
     if (nowMs >= Math.max(challenged?.untilMs ?? -Infinity, movedMs)) return
-    // An agent of 0.3 cannot be challenged, but its heartbeats show that it is running.
-    if (holder && !holder.instance && movedMs > startedMs + SILENT_MS + 2 * CHALLENGE_MS)
-      throw rejection(deps, session, holder)
     await sleep(clock, POLL_MS)
   }
 }

@@ -14,10 +14,10 @@ import {
   type StreamRequest,
   type Task,
 } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
 import { readGauges } from '../../metrics/instruments.ts'
-import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
+import type { TrafficSource } from '../../../services/task/withdrawal.ts'
 import type { StoreChange, ReadTx, Store } from '../../state/store/types.ts'
 import { isServed, nodesLackingPorts, senders } from './acknowledged.ts'
 import { Assigner } from './assigner.ts'
@@ -35,7 +35,6 @@ import type { AgentPeer } from './session.ts'
 import { SessionRegistry } from './session-registry.ts'
 import { StatusQueue } from './status-queue.ts'
 import { StreamRendezvous, type DispatcherFrameStream } from './streams.ts'
-import { isTooOld, PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 
 /** How often a new leader counts the nodes that have not reconnected yet. */
 const RETURN_CHECK_MS = 50
@@ -192,7 +191,7 @@ export class Dispatcher implements LeaderLoop {
   /**
    * Requests a stream (for logs or engine calls) from a node and waits for the node to open it.
    * @throws StatusError Unavailable if the node is not connected; DeadlineExceeded if it does not
-   * open the stream in time; FailedPrecondition if it could misread a volume order
+   * open the stream in time
    */
   openStream(nodeId: string, request: StreamRequest): Promise<DispatcherFrameStream> {
     const session = this.#roster.get(nodeId)
@@ -200,10 +199,6 @@ export class Dispatcher implements LeaderLoop {
     const name = nodeName(node ?? { id: nodeId })
     if (!session?.open)
       return Promise.reject(new StatusError('Unavailable', `node ${name} is not connected`))
-    if (request.kind === 'volume' && isTooOld(node?.description)) {
-      const message = `node ${name} runs a release before ${PREVIOUS_FORMAT.version}; upgrade it`
-      return Promise.reject(new StatusError('FailedPrecondition', message))
-    }
     const id = request.id || newId(this.#deps.random)
     const sendRequest = (): void => session.send({ stream: { ...request, id } })
     const opened = this.#rendezvous.expect(nodeId, id, sendRequest)

@@ -5,8 +5,8 @@ import {
   FENCED_AFTER_MS,
   hasExclusiveVolume,
   outlivesLease,
-} from '../../../services/model/fencing.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
+} from '../../../services/data/fencing.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
 import {
   type NodeContact,
   type HealthConfig,
@@ -90,8 +90,7 @@ export class Fences {
       return undefined
     }
     if (outlivesLease(node) || status.fenced) return undefined
-    const sinceMs = this.#lostSinceMs.get(id) ?? nowMs
-    this.#lostSinceMs.set(id, sinceMs)
+    const sinceMs = this.#lostSinceMs.getOrInsert(id, nowMs)
     return sinceMs + FENCED_AFTER_MS
   }
 

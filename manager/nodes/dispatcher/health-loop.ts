@@ -1,8 +1,8 @@
 import { Loop } from '../../../runtime/loop.ts'
 import { type Node, NodeState } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
 import { checkFence, Fences, isUnattended, withFence } from './fencing.ts'
 import {

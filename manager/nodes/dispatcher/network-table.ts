@@ -11,8 +11,8 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { isHealthOverdue } from '../../../services/model/first-health.ts'
-import { displayName, nameOf } from '../../../services/model/object-names.ts'
+import { isHealthOverdue } from '../../../services/data/first-health.ts'
+import { displayName, nameOf } from '../../../services/kinds/object-names.ts'
 import {
   containerName,
   isServing,
@@ -21,11 +21,11 @@ import {
   observedState,
   ownerId,
   taskName,
-} from '../../../services/model/task.ts'
-import { isEngineUp, isLostNode, isStaleHost } from '../../../services/model/node.ts'
-import { isStopHeld } from '../../../services/model/task-shutdown.ts'
-import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+} from '../../../services/task/task.ts'
+import { isEngineUp, isLostNode, isStaleHost } from '../../../services/node/node.ts'
+import { isStopHeld } from '../../../services/task/shutdown.ts'
+import { isFallbackTask } from '../../../services/task/withdrawal.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
 import { subnetsOf } from '../../../services/net/subnets.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import { expandTask } from '../../../services/template/expand.ts'
@@ -35,14 +35,14 @@ import { equal } from '../../../runtime/equal.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isLive } from './assignments.ts'
 import { type EndpointRow, EndpointRows } from './endpoint-rows.ts'
-import { projectOfService, projectOfTask } from '../../../services/model/compose-project.ts'
-import { awaitsPorts, hasFailedToListen } from '../../../services/model/listening.ts'
-import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
+import { projectOfService, projectOfTask } from '../../../services/project/compose-project.ts'
+import { awaitsPorts, hasFailedToListen } from '../../../services/task/listening.ts'
+import { wasStoppedFirst } from '../../../services/task/stop-cause.ts'
 import { groupEntries } from './member-entries.ts'
 import { openMeshPorts } from './open-ports.ts'
 import { aliasesOn, stackNamesOn } from './aliases.ts'
-import { lastGoodVersion } from '../../../services/model/working-revision.ts'
-import { awaitsContainer } from '../../../services/model/route-hold.ts'
+import { lastGoodVersion } from '../../../services/release/working-revision.ts'
+import { awaitsContainer } from '../../../services/routes/route-hold.ts'
 
 /**
  * Builds the network's table from the given endpoints.
@@ -77,6 +77,7 @@ export function tableOf(
     ipv6Subnet: network.ipv6Subnet,
     ipv6Gateway: network.ipv6Gateway,
     sharedGateway: network.gateway,
+    ...(network.spec?.sealed && { sealed: true }),
     ...(network.retiring && { retiring: true }),
     ...(network.encryption && { encryptionStep: network.encryption.step }),
   }
@@ -131,8 +132,8 @@ function isAbandoned(task: Task, node: Node | undefined): boolean {
 }
 
 /**
- * Decides which task is listed in the endpoint table when two tasks in the same slot share an
- * address.
+ * Decides which task is listed in the endpoint table when two tasks share an address: those of
+ * one slot, or a standalone container and its replacement.
  */
 function precedes(a: Task, b: Task): boolean {
   const more = precedence(a) - precedence(b)
@@ -142,7 +143,8 @@ function precedes(a: Task, b: Task): boolean {
 function precedence(task: Task): number {
   const state = observedState(task)
   if (!isDesired(task)) return state === TaskState.RUNNING ? 1 : 0
-  if (state === TaskState.RUNNING) return 3
+  const isUnstarted = isStandalone(task) && task.status?.container?.state === 'created'
+  if (state === TaskState.RUNNING) return isUnstarted ? 2 : 3
   return state === TaskState.STARTING ? 2 : 0
 }
 
@@ -172,7 +174,16 @@ function endpointOf(
     links: task.spec?.networks.flatMap(({ links }) => links) ?? [],
     routePorts: network.spec?.ingress ? task.routePorts : [],
     exposedPort: network.spec?.ingress ? onlyExposedPort(task) : 0,
+    ...(network.spec?.internal && hasOnlyInternalNetworks(tx, task) && { internal: true }),
   }
+}
+
+function hasOnlyInternalNetworks(tx: ReadTx, { networks, localNetworks, status }: Task): boolean {
+  return (
+    networks.every(({ networkId }) => tx.get('network', networkId)?.spec?.internal) &&
+    localNetworks.every(({ internal }) => internal) &&
+    !status?.container?.onDefaultBridge
+  )
 }
 
 /** The ingress network has no DNS names. */

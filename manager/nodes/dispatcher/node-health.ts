@@ -1,6 +1,6 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { joinAddress } from '../../../runtime/address.ts'
-import { connectedState, isConnected, nodeAddress } from '../../../services/model/node.ts'
+import { connectedState, isConnected, nodeAddress } from '../../../services/node/node.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 export interface HealthConfig {

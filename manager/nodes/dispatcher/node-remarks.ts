@@ -1,9 +1,9 @@
 // The parts of a node's status that accompany its state: whether the node is unstable, whether its
 // session is relayed, and whether a clone of it is running.
 import { type Node, NodeState, type NodeStatus } from '../../../proto/index.ts'
-import { CLONE_REPORT_MS, cloneNotice } from '../../../services/model/clone.ts'
-import { connectedState, hostOfAddress } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { CLONE_REPORT_MS, cloneNotice } from '../../../services/node/clone.ts'
+import { connectedState, hostOfAddress } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { NodeContact } from './node-health.ts'
 

@@ -1,14 +1,14 @@
 // Decides which of a service's ports the routing mesh opens.
 // @see docs/design/handover.md
 import type { Port, Service } from '../../../proto/index.ts'
-import { PortSet, portKey, portsConflict } from '../../../services/model/port.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
-import { hasFallenBack, outgoingSpec } from '../../../services/model/working-revision.ts'
+import { PortSet, portKey, portsConflict } from '../../../services/net/port.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/release/update.ts'
+import { hasFallenBack, outgoingSpec } from '../../../services/release/working-revision.ts'
 import { isMeshPort } from '../../allocator/ingress.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { takesRequests } from '../routes/in-force.ts'
-import { trafficHandoversOf } from '../routes/handovers.ts'
-import { tasksWithOtherData, tasksWithOtherMounts } from '../routes/served-data.ts'
+import { takesRequests } from '../../routes/in-force.ts'
+import { trafficHandoversOf } from '../../routes/handovers.ts'
+import { tasksWithOtherData, tasksWithOtherMounts } from '../../routes/served-data.ts'
 import { trafficSpec } from '../../../services/routes/working.ts'
 import { keptPorts, proxyPortAmong } from '../../allocator/ports.ts'
 

@@ -3,7 +3,7 @@
 // notified that it has closed.
 import type { Node, StreamRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { DispatcherFrameStream } from './streams.ts'
 
 /**
@@ -18,8 +18,7 @@ export class OpenStreams {
   readonly #byNode = new Map<string, Map<DispatcherFrameStream, boolean>>()
 
   add(nodeId: string, request: StreamRequest, stream: DispatcherFrameStream): void {
-    const streams = this.#byNode.get(nodeId) ?? new Map<DispatcherFrameStream, boolean>()
-    this.#byNode.set(nodeId, streams)
+    const streams = this.#byNode.getOrInsertComputed(nodeId, () => new Map())
     streams.set(stream, request.kind === 'logs' && request.logs.follow)
     stream.onEnd(() => {
       streams.delete(stream)

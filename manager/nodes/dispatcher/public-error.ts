@@ -1,8 +1,8 @@
 // A task's error reaches events, alerts and every viewer, but an engine's errors quote the spec.
 import type { Task } from '../../../proto/index.ts'
-import { HIDDEN } from '../../../services/fields/field.ts'
-import { withoutProgram } from '../../../services/model/task-error.ts'
-import { bindDevice } from '../../../services/model/volume-driver.ts'
+import { HIDDEN } from '../../../services/permissions/field.ts'
+import { withoutProgram } from '../../../services/task/error.ts'
+import { bindDevice } from '../../../services/data/volume-driver.ts'
 
 /** Shorter values, such as `3` or `nfs`, also occur in messages that do not quote them. */
 const VALUE_LENGTH_MIN = 5

@@ -10,16 +10,17 @@ import {
 } from '../../../proto/index.ts'
 import { hashOfSecret } from '../../../proto/user-token.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import { hostDescriptionOf } from '../../../services/model/host-description.ts'
-import { nodeHostName } from '../../../services/model/hostname.ts'
-import { connectedState } from '../../../services/model/node.ts'
+import { hostDescriptionOf } from '../../../services/node/host-description.ts'
+import { nodeHostName } from '../../../services/net/hostname.ts'
+import { connectedState } from '../../../services/node/node.ts'
 import { rootsOf } from '../ca/rotation.ts'
 import type { RateLimit } from '../../../runtime/rate-limit.ts'
+import { requireSupportedPeer } from '../../state/peer-release.ts'
 import type { SharedWrites } from '../../state/store/shared-writes.ts'
 import { returnWithinMs } from './node-health.ts'
 import { remarksOf, withMessage } from './node-remarks.ts'
 import { PROTOCOL, type DispatcherSession } from './session.ts'
-import { withoutRestoreHold } from '../../../services/model/restore-hold.ts'
+import { withoutRestoreHold } from '../../../services/node/restore-hold.ts'
 
 /** Certificate renewals per second during a root CA rotation. */
 const RENEWALS_PER_SECOND = 10
@@ -30,8 +31,8 @@ export type SessionHello = NonNullable<
 
 /**
  * Returns the node description from a hello message.
- * @throws StatusError FailedPrecondition if the protocol version differs; InvalidArgument if the
- * description is missing
+ * @throws StatusError FailedPrecondition if the protocol version differs or the release is too old;
+ * InvalidArgument if the description is missing
  */
 export function descriptionOf(hello: SessionHello): NodeDescription {
   if (hello.protocol !== PROTOCOL)
@@ -39,14 +40,12 @@ export function descriptionOf(hello: SessionHello): NodeDescription {
       'FailedPrecondition',
       `the agent uses protocol version ${hello.protocol}, but this manager uses version ${PROTOCOL}; install the same version of Skein on both`,
     )
-  // An agent that ignores patches would send requests to tasks that no longer exist.
-  if (!hello.takesPatches)
-    throw new StatusError('FailedPrecondition', 'the agent is too old; upgrade Skein on its node')
   if (!hello.description)
     throw new StatusError(
       'InvalidArgument',
       'the hello message does not contain a node description',
     )
+  requireSupportedPeer('this node', hello.description)
   return { ...hello.description, hostname: nodeHostName(hello.description.hostname) }
 }
 
@@ -73,7 +72,7 @@ export function admitSession(opened: RateLimit, nodeId: string): void {
 
 /**
  * Marks the node as connected and stores its description.
- * @throws StatusError NotFound if the node was removed
+ * @throws StatusError NotFound if the node was removed; FailedPrecondition if it is unsupported
  */
 export function register(
   registrations: SharedWrites,
@@ -88,6 +87,8 @@ export function register(
         'NotFound',
         `node ${session.nodeId} is not in the cluster; if it was removed, it must join the cluster again`,
       )
+    // The hello has no version if the agent connected before it had read its host.
+    requireSupportedPeer('this node', reported)
     const description = withHostFacts(withEngineFacts(reported, node.description), node.description)
     const { state } = connectedState(description)
     const isSame = node.status?.state === state

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto'
 import { make } from '../../../proto/codec.ts'
 import {
   type Assignments,
@@ -9,7 +10,6 @@ import { inParts } from '../../../proto/parts.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { NO_ROUTES, type RouteTable } from '../../../services/routes/table.ts'
 import { changed } from './map-changes.ts'
-import { routeDigest } from './route-digest.ts'
 import { NO_CHANGES } from './table-changes.ts'
 
 /**
@@ -26,6 +26,9 @@ export interface RouteChange {
   readonly last: { readonly message: 'assignments'; readonly assignments: Assignments }
 }
 
+/** The digests of entries and of maps of entries, none of which ever change. */
+const digests = new WeakMap<object, string>()
+
 /**
  * Caches the differences between route tables, so that each is computed and encoded once for all
  * agents that need it.
@@ -38,8 +41,7 @@ export class RouteChanges {
   /** Returns undefined if the tables are equal. */
   between(before: RouteTable, after: RouteTable): RouteChange | undefined {
     if (before === after) return undefined
-    const byBase = this.#known.get(after) ?? new WeakMap()
-    this.#known.set(after, byBase)
+    const byBase = this.#known.getOrInsertComputed(after, () => new WeakMap())
     if (!byBase.has(before)) {
       const update = updateOf(before, after)
       byBase.set(before, isEmpty(update) ? undefined : changeOf(update))
@@ -111,4 +113,16 @@ function batches<T>(
   return [
     ...Map.groupBy(entries, entry => Math.floor((bytes += bytesOf(entry)) / PIECE_BYTES)).values(),
   ]
+}
+
+/** Identifies a table's routes and certificates. Every leader computes the same digest for them. */
+function routeDigest({ routes, certificates }: RouteTable): string {
+  const ofEntry = (entry: object): string => cachedDigest(entry, () => JSON.stringify(entry))
+  const ofMap = (entries: ReadonlyMap<string, object>): string =>
+    cachedDigest(entries, () => [...entries.values()].map(ofEntry).sort().join())
+  return ofMap(routes) + ofMap(certificates)
+}
+
+function cachedDigest(key: object, text: () => string): string {
+  return digests.getOrInsertComputed(key, () => hash('sha256', text(), 'base64url'))
 }

@@ -12,7 +12,7 @@ import type {
   NodeDescription,
   SessionProbe,
 } from '../../../proto/index.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
 import { SharedWrites } from '../../state/store/shared-writes.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { Assigner } from './assigner.ts'
@@ -141,13 +141,12 @@ export class SessionHandler {
       admitSession(this.#limit, session.nodeId)
       if (store.view(tx => tx.get('node', session.nodeId))?.status?.leftBehind) {
         // The report is as long as the node's tables, so ordinary sessions omit it.
-        if (hello.reportsWork && !hello.work)
+        if (!hello.work)
           throw new StatusError('Unavailable', "the restored managers need this node's task list", {
             reason: 'needs-work',
           })
         await requireNoRestoreHold(this.#registry, session.nodeId, hello.work)
-        // A 0.4 node must not wait, because it erases its state if a join gets no session.
-        if (hello.work) await this.#survivors.requirePeers(session.nodeId, hello.work.peerIds)
+        await this.#survivors.requirePeers(session.nodeId, hello.work.peerIds)
       }
       const node = await this.#registerPatiently(session, description)
       if (!node || !this.#roster.has(session)) return

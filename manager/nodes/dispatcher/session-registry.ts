@@ -1,6 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import { IO } from '../../../runtime/instruments.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
 import { duration, incrementCounter } from '../../metrics/instruments.ts'
 import { TableAckTracker } from './table-acks.ts'
 import type { NodeContact } from './node-health.ts'

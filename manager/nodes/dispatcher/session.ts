@@ -81,7 +81,7 @@ export class DispatcherSession {
   /** ID of the manager that relays the session, if any. */
   readonly relayedBy: string | undefined
   readonly stream: Duplex<AgentMessage, ManagerMessage>
-  /** The agent process, as it last described itself. Undefined for agents of 0.3. */
+  /** The agent process, as it last described itself. */
   instance: AgentInstance | undefined
   /** Number of challenges to which the agent has responded. */
   responses = 0

@@ -2,7 +2,7 @@
 // @see docs/design/dispatcher.md#slow-registrations
 import { type Node, type NodeDescription, NodeState } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
 import type { DispatcherSession } from './session.ts'
 
 /** Shorter than the time for which an agent prefers the direct route (SETTLE_MS in detour.ts). */

@@ -1,11 +1,11 @@
 // A host whose daemon has exited keeps serving ports, routes and virtual IPs from the last tables
 // that it received. Such a "stale host" would fail its requests if the tasks in them were replaced.
 import { type Node, NodeAvailability, type Task } from '../../../proto/index.ts'
-import { isAgentUp, isStaleHost } from '../../../services/model/node.ts'
-import { createdAtMs, isServing } from '../../../services/model/task.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
+import { isAgentUp, isStaleHost } from '../../../services/node/node.ts'
+import { createdAtMs, isServing } from '../../../services/task/task.ts'
+import type { LeaderLoop, LoopDeps } from '../../controller/loop.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { probeAddress } from './node-health.ts'
 import { UsedNetworks } from './used-networks.ts'

@@ -7,13 +7,12 @@ import {
   TaskState,
   type TaskStatus,
 } from '../../../proto/index.ts'
-import { isTerminal, observedState } from '../../../services/model/task.ts'
-import { isSameStatus } from '../../../services/model/task-fields.ts'
+import { isTerminal, observedState } from '../../../services/task/task.ts'
+import { isSameStatus } from '../../../services/task/fields.ts'
 import { duration, incrementCounter, PHASE_SECONDS, SIZE } from '../../metrics/instruments.ts'
-import type { LoopDeps } from '../../loops/loop.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
-import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
-import { mayWrite } from '../../state/store/log-format.ts'
+import type { LoopDeps } from '../../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
+import { CLOCK_TOLERANCE_MS } from '../../controller/past-times.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { recordKeptVolumes } from '../../state/kept-volumes.ts'
 import { settleLeftVolumes } from '../../state/left-volumes.ts'
@@ -204,7 +203,7 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   if (!task) return { result: 'unknown' }
   if (task.nodeId !== nodeId) return { result: 'foreign' }
   if (!report.status) return { result: 'unchanged' }
-  const merged = mergeStatus(task, storable(tx, report.status), nowMs)
+  const merged = mergeStatus(task, report.status, nowMs)
   if (merged === 'stale' || merged === 'unchanged') return { result: merged }
   const updated = { ...task, status: merged }
   tx.update('task', updated)
@@ -212,13 +211,6 @@ function applyReport(tx: Tx, nodeId: string, report: TaskReport, nowMs: number):
   settleLeftVolumes(tx, task, updated, nowMs)
   markVolumesIfVanished(tx, task, updated)
   return { result: 'applied', totalMs: totalMsOf(task, merged, nowMs) }
-}
-
-/** Removes the fields that the cluster's log format does not support yet. */
-function storable(tx: Tx, status: TaskStatus): TaskStatus {
-  const { container } = status
-  if (!container?.listeners || mayWrite(tx, 'listeners')) return status
-  return { ...status, container: { ...container, listeners: null } }
 }
 
 /**

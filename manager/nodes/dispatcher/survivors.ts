@@ -9,7 +9,7 @@ import {
   SURVIVOR_REMEDY,
   survivorWaitMessage,
   withoutRestoreHold,
-} from '../../../services/model/restore-hold.ts'
+} from '../../../services/node/restore-hold.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 
 /** A waiting agent retries every second. After this long, its daemon is presumed to be down. */

@@ -37,11 +37,8 @@ export class TableChanges {
    * the table yet
    */
   between(before: NetworkTable | undefined, after: NetworkTable): TableChangeMessage {
-    const diffs: DiffsByBase = this.#known.get(after) ?? new Map()
-    this.#known.set(after, diffs)
-    const change = diffs.get(before) ?? asPatch(before, after)
-    diffs.set(before, change)
-    return change
+    const diffs: DiffsByBase = this.#known.getOrInsertComputed(after, () => new Map())
+    return diffs.getOrInsertComputed(before, () => asPatch(before, after))
   }
 }
 

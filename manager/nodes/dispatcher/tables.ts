@@ -1,11 +1,11 @@
 import { SetMap } from '../../../runtime/collections.ts'
 import type { Network, NetworkTable, Node, Service, Task } from '../../../proto/index.ts'
-import { isStopHeld } from '../../../services/model/task-shutdown.ts'
-import { isFallbackTask } from '../../../services/model/task-withdrawal.ts'
-import { nodeAddress, isEngineUp, isLostNode, isStaleHost } from '../../../services/model/node.ts'
-import { memberAddresses } from '../../../services/model/identity.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
-import { isServing, isStandalone } from '../../../services/model/task.ts'
+import { isStopHeld } from '../../../services/task/shutdown.ts'
+import { isFallbackTask } from '../../../services/task/withdrawal.ts'
+import { nodeAddress, isEngineUp, isLostNode, isStaleHost } from '../../../services/node/node.ts'
+import { memberAddresses } from '../../../services/task/identity.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
+import { isServing, isStandalone } from '../../../services/task/task.ts'
 import { onlyExposedPort } from '../../../services/routes/servers.ts'
 import { AddressHolders } from '../../allocator/address-holders.ts'
 import { publishesMeshPorts } from '../../allocator/ingress.ts'
@@ -16,8 +16,8 @@ import { namedAttachments } from './aliases.ts'
 import { EndpointRows } from './endpoint-rows.ts'
 import { endpointAt, hasSameFrame, tableOf } from './network-table.ts'
 import { peersOf } from './peers.ts'
-import { lastGoodVersion } from '../../../services/model/working-revision.ts'
-import { awaitsContainer } from '../../../services/model/route-hold.ts'
+import { lastGoodVersion } from '../../../services/release/working-revision.ts'
+import { awaitsContainer } from '../../../services/routes/route-hold.ts'
 
 /**
  * The endpoint tables of all networks. After a change, only the affected endpoints are rebuilt.
@@ -134,8 +134,7 @@ export class NetworkTables {
   }
 
   #updateRows(tx: ReadTx, network: Network, addresses: Iterable<string>): EndpointRows {
-    const rows = this.#rows.get(network.id) ?? new EndpointRows()
-    this.#rows.set(network.id, rows)
+    const rows = this.#rows.getOrInsertComputed(network.id, () => new EndpointRows())
     rows.update(addresses, address => {
       const holders = this.#holders.of(network.id, address).flatMap(id => tx.get('task', id) ?? [])
       return endpointAt(tx, network, address, holders)
@@ -272,6 +271,7 @@ function isSameEndpoint(before: Task, after: Task): boolean {
     awaitsContainer(before) === awaitsContainer(after) &&
     isServing(before) === isServing(after) &&
     (!isStandalone(after) || old?.containerId === now?.containerId) &&
+    old?.onDefaultBridge === now?.onDefaultBridge &&
     onlyExposedPort(before) === onlyExposedPort(after) &&
     equal(before.routePorts, after.routePorts) &&
     equal(before.networks, after.networks) &&

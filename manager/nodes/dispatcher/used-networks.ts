@@ -18,8 +18,7 @@ export class UsedNetworks {
   isUsing(tx: ReadTx, node: Node, task: Task): boolean {
     if (tx.version !== this.#version) this.#byNode.clear()
     this.#version = tx.version
-    const used = this.#byNode.get(node.id) ?? usedBy(tx, node)
-    this.#byNode.set(node.id, used)
+    const used = this.#byNode.getOrInsertComputed(node.id, () => usedBy(tx, node))
     return task.networks.some(
       ({ networkId }) =>
         used.has(networkId) || tx.get('network', networkId)?.spec?.ingress === true,

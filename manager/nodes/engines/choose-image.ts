@@ -25,7 +25,7 @@ import {
   platformOf,
   platformText,
   runsNatively,
-} from '../../../services/model/platform.ts'
+} from '../../../services/image/platform.ts'
 import type { ImagePin } from './image-id.ts'
 
 /** The image that was most recently tagged with a given name, across all nodes. */

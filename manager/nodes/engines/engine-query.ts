@@ -8,7 +8,7 @@ import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryStream } from '../dispatcher/query.ts'
 import type { AgentStreamDeps, DispatcherFrameStream } from '../dispatcher/streams.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
 
 const RESPONSE_TIMEOUT_MS = 2_000
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024

@@ -10,12 +10,12 @@ import {
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { exactContentOf, mayMatchContent } from '../../../services/docker/images/content.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
 import {
   NO_VERSION,
   inspectedVersion,
   isKnownVersion,
   mountedImageSpec,
-  referenceOf,
   versionOf,
   otherImagePin,
 } from '../../../services/docker/images/version.ts'
@@ -23,7 +23,7 @@ import {
   recordedContents,
   recordedVersion,
   withRecordedImages,
-} from '../../../services/model/recorded-images.ts'
+} from '../../../services/image/recorded-images.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { type ImageReceiver, locateVersion, otherBuilds, receiverOf } from './locate-image.ts'
 import { retainBuilds } from './retain-image.ts'
@@ -56,9 +56,8 @@ export interface Claimant {
 
 /**
  * @returns the image version to run, or an empty version if the node may propose one
- * @throws StatusError PermissionDenied if the task is assigned to another node; Unimplemented if
- * the cluster upgrade is not complete; Unavailable if the image used by the running tasks cannot be
- * determined
+ * @throws StatusError PermissionDenied if the task is assigned to another node; Unavailable if the
+ * image used by the running tasks cannot be determined
  */
 export async function claimImage(
   deps: ClaimDeps,

@@ -12,13 +12,14 @@ import {
   NO_VERSION,
   isKnownVersion,
   isSameVersion,
+  mountedImageSpecs,
   versionOf,
   otherImagePin,
 } from '../../../services/docker/images/version.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { withRecordedImages } from '../../../services/model/recorded-images.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { withRecordedImages } from '../../../services/image/recorded-images.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
-import { withStepImages } from '../../../services/model/pre-start.ts'
+import { withStepImages } from '../../../services/release/pre-start.ts'
 
 export interface ImagePin extends ImageVersion {
   /** The fingerprint by which the image was identified while it had no digest. */
@@ -59,6 +60,14 @@ export type ResolvedImages = ReadonlyMap<string, ResolvedImage>
 
 export const NO_PIN: ImagePin = { ...NO_VERSION, platforms: [] }
 
+/** The version that a dry run gives to an image which the deploy would build first. */
+export const UNBUILT: ImageVersion = { id: 'unbuilt', content: '', digest: '' }
+
+export function hasUnbuiltImage({ task }: ServiceSpec): boolean {
+  const containers = [task?.container, ...mountedImageSpecs(task?.container)]
+  return containers.some(each => each?.imageId === UNBUILT.id)
+}
+
 /**
  * Sets the image pin of a requested spec. Any pin that the client sent is ignored.
  * @param service undefined if the service is being created
@@ -84,7 +93,7 @@ export function withImageId(
     ({ reference, version }) =>
       reference === imageOf(spec) && !isPinned(version ?? NO_VERSION, pin),
   )
-  return isOutdated || replacesTasks(before, kept) ? next : kept
+  return isOutdated || pin.id === UNBUILT.id || replacesTasks(before, kept) ? next : kept
 }
 
 export function isPinned(version: ImageVersion, pin: ImagePin): boolean {
@@ -124,6 +133,16 @@ export function withPinOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec {
   const { imageId: id, imageContent: content, imageDigest: digest } = container
   const { imagePlatforms: platforms, imageEmulated: isEmulated } = container
   return withPin(withMountPins(spec, source), { id, content, digest, platforms, isEmulated })
+}
+
+/**
+ * Docker's client adds `:latest` to the image in every update. As a new name, it would be resolved
+ * again, possibly to another stack's build.
+ */
+export function withStoredImageName(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
+  const image = imageOf(stored)
+  if (!spec.task?.container || imageOf(spec) !== `${image}:latest`) return spec
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, image } } }
 }
 
 /** Mounts and steps without a new version get the one in `before`. */

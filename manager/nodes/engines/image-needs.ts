@@ -8,18 +8,18 @@ import {
   type ServiceSpec,
   TaskState,
 } from '../../../proto/index.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
 import {
   isKnownVersion,
   mountedImageSpecs,
-  referenceOf,
   versionOf,
 } from '../../../services/docker/images/version.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { isDesired, observedState } from '../../../services/task/task.ts'
 import { credentialsOf, isSameRegistry } from '../../../services/spec/credentials.ts'
 import { repositoryOf, shortName } from '../../../services/spec/image.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 
 /** A use of the image that only a registry could satisfy after the image is removed. */
 export interface ImageNeed {

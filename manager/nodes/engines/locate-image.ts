@@ -22,9 +22,9 @@ import {
   needsEmulation,
   platformText,
   runsNatively,
-} from '../../../services/model/platform.ts'
-import { recordedContents } from '../../../services/model/recorded-images.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+} from '../../../services/image/platform.ts'
+import { recordedContents } from '../../../services/image/recorded-images.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import { platformFor, runningImages } from './running-images.ts'

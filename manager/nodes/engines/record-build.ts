@@ -9,9 +9,10 @@ import {
   oldEngineContentOf,
 } from '../../../services/docker/images/content.ts'
 import type { FoundImage } from '../../../services/docker/images/holders.ts'
-import { referenceOf, versionOf } from '../../../services/docker/images/version.ts'
-import { withRecordedImages } from '../../../services/model/recorded-images.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
+import { versionOf } from '../../../services/docker/images/version.ts'
+import { withRecordedImages } from '../../../services/image/recorded-images.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 
 /**

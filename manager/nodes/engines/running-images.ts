@@ -1,12 +1,13 @@
 import { type RecordedImage, type Task, TaskState } from '../../../proto/index.ts'
 import { type InspectedImage, isContainerdStore } from '../../../services/docker/images/content.ts'
-import { inspectedVersion, referenceOf } from '../../../services/docker/images/version.ts'
+import { referenceOf } from '../../../services/docker/images/reference.ts'
+import { inspectedVersion } from '../../../services/docker/images/version.ts'
 import {
   type ImagePlatform,
   nodePlatform,
   parsePlatform,
-} from '../../../services/model/platform.ts'
-import { observedState } from '../../../services/model/task.ts'
+} from '../../../services/image/platform.ts'
+import { observedState } from '../../../services/task/task.ts'
 import type { ReadTx, Store } from '../../state/store/types.ts'
 import { queryEngine, nodesWithEngine } from './engine-query.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'

@@ -6,7 +6,7 @@ import {
   NodeAvailability,
   NodeState,
 } from '../../../proto/index.ts'
-import { nodeAddress, isAgentUp, isStaleHost } from '../../../services/model/node.ts'
+import { nodeAddress, isAgentUp, isStaleHost } from '../../../services/node/node.ts'
 
 export interface FloatingView {
   /** The configured address, or '' if there is none. */

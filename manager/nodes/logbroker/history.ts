@@ -1,16 +1,14 @@
 // Fetches the existing log lines from the nodes and merges them in time order.
 import { type LogEntry, type LogsQuery, type LogsReport, type Node } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
 import { StatusError, hasCode, messageOf } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { namesText } from '../../../services/format/counted.ts'
 import { mergeByTime } from '../../../services/logs/merge.ts'
-import { lastMatches } from '../../../services/logs/search.ts'
-import { isAgentUp, runsEarlierRelease } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { isAgentUp } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { Store } from '../../state/store/types.ts'
 import type { AgentStreamDeps } from '../dispatcher/streams.ts'
-import { type HistoryTargets, selectorsWithoutCutoffs } from './named-targets.ts'
+import type { HistoryTargets } from './named-targets.ts'
 import { nodeLines } from './node-lines.ts'
 import { notFound, planLogs } from './targets.ts'
 
@@ -78,38 +76,19 @@ export class LogHistory {
     for (const warning of plan.warnings) this.#reader.warn(warning)
     const tasks = new Map(plan.nodes.map(({ nodeId, taskIds }) => [nodeId, taskIds]))
     const all = store.view(tx => tx.list('node'))
+    const { selectors } = this.#targets
     // Removed tasks may have run on any node.
-    const hasArchive = (node: Node): boolean =>
-      this.#targets.selectors.length > 0 && supports(node.description, 'logArchive')
-    const down = all.filter(node => hasArchive(node) && !isAgentUp(node) && !tasks.has(node.id))
+    const readsArchives = selectors.length > 0
+    const down = all.filter(node => readsArchives && !isAgentUp(node) && !tasks.has(node.id))
     if (down.length > 0)
       this.#mayBeMissing(
         `the logs of removed tasks are unavailable on nodes that are down: ${namesText(down.map(nodeName), 5)}`,
       )
-    const { selectors } = this.#targets
-    const hasCutoffs = selectors.some(({ cutoffs }) => cutoffs.length > 0)
-    const outdated = all.filter(node => hasCutoffs && hasArchive(node) && runsEarlierRelease(node))
-    if (outdated.length > 0)
-      this.#mayBeMissing(
-        `your roles cannot read the logs of removed services until these nodes are upgraded: ${namesText(outdated.map(nodeName), 5)}`,
-      )
     return all.flatMap(node => {
       const taskIds = tasks.get(node.id) ?? []
-      if (!supports(node.description, 'logArchive'))
-        return taskIds.map(id => this.#fromPreviousRelease(node, id))
-      if (taskIds.length === 0 && !(hasArchive(node) && isAgentUp(node))) return []
-      const removed = outdated.includes(node)
-        ? store.view(tx => selectorsWithoutCutoffs(tx, this.#targets))
-        : selectors
-      return [this.#fromNode(node, { ...this.#query, taskIds, history: true, removed })]
+      if (taskIds.length === 0 && !(readsArchives && isAgentUp(node))) return []
+      return [this.#fromNode(node, { ...this.#query, taskIds, history: true, removed: selectors })]
     })
-  }
-
-  /** A node of the previous release neither merges its tasks' lines nor filters them. */
-  #fromPreviousRelease(node: Node, taskId: string): AsyncIterable<LogEntry> {
-    const query = { ...this.#query, taskIds: [taskId] }
-    if (query.grep === '') return this.#fromNode(node, query)
-    return lastMatches(this.#fromNode(node, { ...query, tail: -1 }), query.grep, query.tail)
   }
 
   async *#fromNode(node: Node, query: LogsQuery): AsyncGenerator<LogEntry, void, undefined> {

@@ -3,8 +3,8 @@
 import { make } from '../../../proto/codec.ts'
 import { type LogSelector, type LogsRequest, v1 } from '../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../runtime/errors.ts'
-import { hasIdForm } from '../../../services/model/id-reference.ts'
-import { ALL_STACKS, matches } from '../../../services/model/permissions.ts'
+import { hasIdForm } from '../../../services/kinds/id-reference.ts'
+import { ALL_STACKS, matches } from '../../../services/permissions/permissions.ts'
 import { ownerOf } from '../../state/owner.ts'
 import { nameOf } from '../../state/store/kinds.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -92,16 +92,4 @@ export function resolveHistoryTargets(tx: ReadTx, request: LogsRequest): History
     unknown: resumed ? [] : named.filter(name => !exists(name)),
     selectors: selectors.map(selector => make(v1.LogSelector, selector)),
   }
-}
-
-/** Agents of 0.4 ignore cutoffs, so this selects existing services by ID instead of by name. */
-export function selectorsWithoutCutoffs(
-  tx: ReadTx,
-  { selectors, stacks }: HistoryTargets,
-): readonly LogSelector[] {
-  const services = workloadsOf(tx, stacks).filter(({ kind }) => kind === 'service')
-  return [
-    ...selectors.filter(({ cutoffs }) => cutoffs.length === 0),
-    ...services.map(({ id }) => make(v1.LogSelector, { serviceId: id, owners: [ALL_STACKS] })),
-  ]
 }

@@ -16,8 +16,7 @@ import { StatusError, toStatusError } from '../../../runtime/errors.ts'
 import { TimeSlicer } from '../../../runtime/pace.ts'
 import { LogPositions } from '../../../services/logs/positions.ts'
 import { isInterruption } from '../../../services/logs/resume.ts'
-import { type LineSearch, lineSearch } from '../../../services/logs/search.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import type { Store } from '../../state/store/types.ts'
 import { LogHistory } from './history.ts'
 import type { HistoryTargets } from './named-targets.ts'
@@ -59,7 +58,6 @@ export class LogSubscription {
    * only if a tail was requested.
    */
   #tailed: { readonly taskIds: ReadonlySet<string>; readonly atMs: number } | undefined
-  readonly #search: LineSearch
   readonly #abort = new AbortController()
   #history: LogHistory | undefined
   /** While the history is being sent, all requested tasks that have existed since it began. */
@@ -86,7 +84,6 @@ export class LogSubscription {
       history: false,
       removed: [],
     }
-    this.#search = lineSearch(requested.grep)
     const neither = !requested.stdout && !requested.stderr
     this.#deps = deps
     this.#targets = targets
@@ -204,8 +201,7 @@ export class LogSubscription {
     const isNew = this.#positions.filter()
     const stream = new NodeStream(this.#deps, nodeId, query, {
       entry: entry => {
-        // Nodes of the previous release do not filter.
-        if ((!query.follow || isNew(entry)) && this.#search.matches(entry.data)) this.#entry(entry)
+        if (!query.follow || isNew(entry)) this.#entry(entry)
       },
       end: error => this.#ended(stream, error),
       lostLeadership: error => this.#end(error),

@@ -1,12 +1,8 @@
-import { CredentialKind, type Node, NodeRole } from '../../../proto/index.ts'
-import { LOG_FORMAT, supports } from '../../../proto/log-format.ts'
+import { type Node, NodeRole } from '../../../proto/index.ts'
+import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
-import { boundOwners } from '../../state/name-binding.ts'
-import { equal } from '../../../runtime/equal.ts'
-
-const WORKLOAD_KINDS = ['service', 'container'] as const
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import type { ReadTx, Store } from '../../state/store/types.ts'
 
 /**
  * Previews `skein upgrade --finish`. Returns the log's current format version and the newest
@@ -28,14 +24,8 @@ export function formatsOf(tx: ReadTx): { readonly logFormat: number; readonly co
  * @param author the node ID of this manager
  * @throws StatusError FailedPrecondition listing the managers that cannot read the new format yet
  */
-export async function finishUpgrade(
-  store: Store,
-  author: string,
-): Promise<{ readonly before: number }> {
-  const workloads = store.view(tx =>
-    WORKLOAD_KINDS.flatMap(kind => tx.list(kind).map(({ id }) => ({ kind, id }))),
-  )
-  const result = await store.update(
+export function finishUpgrade(store: Store, author: string): Promise<{ readonly before: number }> {
+  return store.update(
     tx => {
       const cluster = tx.cluster()
       const nodes = tx.list('node')
@@ -54,27 +44,6 @@ export async function finishUpgrade(
     },
     { author },
   )
-  // These migrations do not require the caller to have permissions on users or stacks.
-  const internal = { author, ownUse: true }
-  // The previous release stored console sessions in cookies, which other ports received.
-  if (!supports({ logFormat: result.before }, 'cookielessSessions'))
-    await store.update(closeSessions, internal)
-  await store.batch(workloads, (tx, { kind, id }) => bindNames(tx, kind, id), internal)
-  return result
-}
-
-/** Records the owners of the services that a workload refers to. Its spec does not change. */
-function bindNames(tx: Tx, kind: (typeof WORKLOAD_KINDS)[number], id: string): void {
-  const workload = tx.get(kind, id)
-  if (!workload) return
-  const referenceOwners = boundOwners(tx, workload)
-  if (!equal(referenceOwners, workload.referenceOwners))
-    tx.update(kind, { ...workload, referenceOwners })
-}
-
-function closeSessions(tx: Tx): void {
-  for (const { id, spec } of tx.list('credential'))
-    if (spec?.kind === CredentialKind.SESSION) tx.delete('credential', id)
 }
 
 const isManager = ({ manager, spec }: Node): boolean =>

@@ -1,8 +1,8 @@
 import { type Node, NodeRole } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { Loop } from '../../../runtime/loop.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
+import type { LoopWriter } from '../../controller/writer.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { reconcileRoles, type MemberView, type RoleChange } from './reconcile.ts'
 

@@ -1,7 +1,7 @@
 // Pure functions that decide, from the status of the reachable managers, whether a manager may
 // become the sole member of its Raft group.
 import type { ManagerReport } from '../../../proto/index.ts'
-import { tolerance } from '../../../services/model/quorum.ts'
+import { tolerance } from '../../../services/node/quorum.ts'
 
 export interface RecoveryView {
   /** This manager's Raft id. */

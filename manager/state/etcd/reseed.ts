@@ -2,6 +2,7 @@
 // running manager has the newer state in memory, and the nodes have acted on it. It writes that
 // state back as the snapshot of a new epoch, which every manager then loads.
 import { sleep } from '../../../runtime/clock.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { MemoryStore } from '../store/memory-store.ts'
 import { encodeSnapshot } from '../store/snapshot.ts'
@@ -43,7 +44,7 @@ export async function ensureHistory(
   if ((await client.list(replica.position, undefined, { at })).entries.length > 0) return
 
   const [head] = (await client.list(keys.head, undefined, { at })).entries
-  const writtenAtMs = Number(new TextDecoder().decode(head?.value))
+  const writtenAtMs = Number(decodeUtf8(head?.value))
   if (writtenAtMs > replica.updatedAtMs + CLOCK_SKEW_MS)
     throw new StatusError(
       'DataLoss',

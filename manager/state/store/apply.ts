@@ -92,8 +92,7 @@ export function writesOf(
 function findConflict(tables: TableSet, writes: readonly ResolvedWrite[]): string | undefined {
   const pending = new Map<Kind, Map<string, StoreObject | undefined>>()
   for (const { action, baseVersion, kind, object } of writes) {
-    const ofKind = pending.get(kind) ?? new Map<string, StoreObject | undefined>()
-    pending.set(kind, ofKind)
+    const ofKind = pending.getOrInsertComputed(kind, () => new Map())
     const isWritten = ofKind.has(object.id)
     const current = isWritten ? ofKind.get(object.id) : tables.of(kind).get(object.id)
     // A transaction may write the same object twice only to delete and then recreate it.

@@ -3,7 +3,7 @@
 import type { Load, LoadReport, Resources } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { ObjectKind, StoreTables } from '../../../services/kinds/tables.ts'
-import { holdsResources } from '../../../services/model/task.ts'
+import { holdsResources } from '../../../services/task/task.ts'
 import { NO_RESOURCES } from '../../../services/resource/resource.ts'
 
 /** A report is discarded this long after the session that sent it has ended. */

@@ -1,6 +1,6 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Task } from '../../../proto/index.ts'
-import { hasIdForm, identifies } from '../../../services/model/id-reference.ts'
+import { hasIdForm, identifies } from '../../../services/kinds/id-reference.ts'
 import { describe } from './kinds.ts'
 import type { Kind, ReadTx, Tables } from './types.ts'
 

@@ -1,17 +1,17 @@
 import assert from 'node:assert'
+import pLimit, { type LimitFunction } from 'p-limit'
 import { COMMIT_TIMEOUT_MS } from '../../../proto/timeouts.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { StatusError, messageOf } from '../../../runtime/errors.ts'
+import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { Event } from '../../../proto/index.ts'
 import type { LoopContext } from '../../../runtime/loop.ts'
 import { LoadReports } from './load-reports.ts'
 import { EventRing } from './events/ring.ts'
 import { applyWrites, writesOf } from './apply.ts'
 import { inTransactions } from './batch.ts'
-import { KeyedQueue } from './lanes.ts'
 import { requireSupportedLogFormat } from './log-format.ts'
 import { ChangeRing, HISTORY_CHANGES } from './ring.ts'
-import { type CapturedState, type StoreState, capture } from './snapshot.ts'
+import { capture, type CapturedState, type StoreState } from './snapshot.ts'
 import { TableSet } from './tables.ts'
 import { Transaction } from './tx.ts'
 import type {
@@ -26,6 +26,7 @@ import type {
 } from './types.ts'
 import { View } from './view.ts'
 import { decodeTransaction } from './wire.ts'
+import { completeOldEvents } from './events/old-events.ts'
 
 const MAX_TRIES = 20
 /** After this many conflicts, a transaction waits for a random time before each retry. */
@@ -56,6 +57,20 @@ export interface MemoryStoreOptions extends LoopContext {
 export interface TransactionOutcome {
   readonly version: number
   readonly conflict: string | false
+}
+
+/** Serializes work that has the same key, in order of arrival. */
+class KeyedQueue {
+  readonly #lanes = new Map<string, LimitFunction>()
+
+  run<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const lane = this.#lanes.getOrInsertComputed(name, () => pLimit(1))
+    return lane(() =>
+      work().finally(() => {
+        if (lane.pendingCount === 0) this.#lanes.delete(name)
+      }),
+    )
+  }
 }
 
 /**
@@ -210,7 +225,7 @@ export class MemoryStore implements Store {
   restore({ tables, events }: StoreState, index: number): void {
     for (const cluster of tables.of('cluster').list()) requireSupportedLogFormat(cluster)
     this.#tables = tables
-    this.#events = new EventRing(events)
+    this.#events = new EventRing(completeOldEvents(events, new View(tables, index)))
     this.#version = index
     this.#ring.reset(index)
     this.#notify({ version: index, changes: [], reset: true })

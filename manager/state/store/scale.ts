@@ -20,8 +20,7 @@ export class SizeEstimator {
       if (omitted.includes(name)) continue
       if (typeof value !== 'object' || value === null) bytes += bytesOf(value)
       else {
-        const known = this.#known.get(value) ?? bytesOf(value)
-        this.#known.set(value, known)
+        const known = this.#known.getOrInsertComputed(value, () => bytesOf(value))
         bytes += known
       }
     }

@@ -295,11 +295,7 @@ export class TableSet {
 }
 
 function upsert<K, V>(map: Map<K, V>, key: K, make: () => V): V {
-  const present = map.get(key)
-  if (present !== undefined) return present
-  const made = make()
-  map.set(key, made)
-  return made
+  return map.getOrInsertComputed(key, make)
 }
 
 function setOrDelete<K, T>(map: Map<K, readonly T[]>, key: K, list: readonly T[]): void {

@@ -16,7 +16,7 @@ import {
   type Mutable,
   STATUS_FIELDS,
   TASK_FIELDS,
-} from '../../../services/model/task-fields.ts'
+} from '../../../services/task/fields.ts'
 import { FieldSets } from './field-sets.ts'
 import type { TableSet } from './tables.ts'
 

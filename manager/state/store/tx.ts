@@ -1,14 +1,25 @@
 import { StatusError } from '../../../runtime/errors.ts'
 import { KINDS } from '../../../services/kinds/descriptors.ts'
-import { copyOfTask } from '../../../services/model/task-fields.ts'
+import { copyOfTask } from '../../../services/task/fields.ts'
 import { LIMITS } from '../../../services/spec/limits.ts'
 import { ActionKind, type Meta, type StoreAction, type Task } from '../../../proto/index.ts'
 import type { LoadReports } from './load-reports.ts'
-import { SPEC_CHANGED, actionOf, describe, hasUniqueNames, metaOf, nameOf } from './kinds.ts'
+import {
+  SPEC_CHANGED,
+  actionOf,
+  describe,
+  foldName,
+  hasUniqueNames,
+  metaOf,
+  nameOf,
+} from './kinds.ts'
 import { TaskShortener } from './short-task.ts'
 import { TableSet } from './tables.ts'
 import type { Kind, StoreObject, Tables, Tx } from './types.ts'
 import { View } from './view.ts'
+
+/** The key under which `onRead` reports that all objects of a kind were listed. */
+export const ALL = '*'
 
 /** A transaction's write to one object. */
 interface Write {
@@ -33,6 +44,11 @@ export class Transaction extends View implements Tx {
   onWrite:
     | ((kind: Kind, object: StoreObject | undefined, before: StoreObject | undefined) => void)
     | undefined
+  /**
+   * Called for every read. `key` is an ID, a folded name or ALL. A query for the tasks of a service
+   * or node has that object's ID as its key.
+   */
+  onRead: ((kind: Kind, key: string) => void) | undefined
   writeCount = 0
   readonly #nowMs: number
   readonly #written = new TableSet()
@@ -118,10 +134,12 @@ export class Transaction extends View implements Tx {
   }
 
   override get<K extends Kind>(kind: K, id: string): Tables[K] | undefined {
+    this.onRead?.(kind, id)
     return this.#writes.get(kind)?.has(id) ? this.#written.of(kind).get(id) : super.get(kind, id)
   }
 
   override list<K extends Kind>(kind: K): readonly Tables[K][] {
+    this.onRead?.(kind, ALL)
     const committed = super.list(kind)
     const known = this.#lists.get(kind)
     if (known?.committed === committed) return known.merged as readonly Tables[K][]
@@ -131,16 +149,19 @@ export class Transaction extends View implements Tx {
   }
 
   override tasksOfService(serviceId: string): readonly Task[] {
+    this.onRead?.('task', serviceId)
     return this.#merge('task', super.tasksOfService(serviceId), () =>
       this.#written.tasks.ofService(serviceId),
     )
   }
 
   override tasksOnNode(nodeId: string): readonly Task[] {
+    this.onRead?.('task', nodeId)
     return this.#merge('task', super.tasksOnNode(nodeId), () => this.#written.tasks.onNode(nodeId))
   }
 
   override tasksOfSlot(serviceId: string, slot: number): readonly Task[] {
+    this.onRead?.('task', serviceId)
     return this.#merge('task', super.tasksOfSlot(serviceId, slot), () =>
       this.#written.tasks.ofSlot(serviceId, slot),
     )
@@ -179,10 +200,12 @@ export class Transaction extends View implements Tx {
   }
 
   protected override named<K extends Kind>(kind: K, name: string): readonly Tables[K][] {
+    this.onRead?.(kind, foldName(name))
     return this.#merge(kind, super.named(kind, name), () => this.#written.of(kind).byName(name))
   }
 
   protected override *ids(kind: Kind): Iterable<string> {
+    this.onRead?.(kind, ALL)
     const writes = this.#writes.get(kind)
     for (const id of super.ids(kind)) if (!writes?.has(id)) yield id
     yield* this.#written.of(kind).ids()
@@ -227,9 +250,7 @@ export class Transaction extends View implements Tx {
   }
 
   #record(kind: Kind, id: string, write: Write): void {
-    const writes = this.#writes.get(kind) ?? new Map<string, Write>()
-    this.#writes.set(kind, writes)
-    writes.set(id, write)
+    this.#writes.getOrInsertComputed(kind, () => new Map()).set(id, write)
   }
 
   #put(kind: Kind, object: StoreObject, before: StoreObject | undefined, meta: Meta): void {

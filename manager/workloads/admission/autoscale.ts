@@ -2,11 +2,11 @@
 // services/spec/validate-autoscale.ts.
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { runningReplicas } from '../../../services/model/autoscale.ts'
-import { suspensionNotice } from '../../../services/model/autoscale-text.ts'
-import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { activeAutoscale, desiredReplicas } from '../../../services/model/service.ts'
+import { runningReplicas } from '../../../services/service/autoscale.ts'
+import { suspensionNotice } from '../../../services/service/autoscale-text.ts'
+import { keptVolumesOf } from '../../../services/data/kept-volumes.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { activeAutoscale, desiredReplicas } from '../../../services/service/service.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { failFor } from '../../../services/spec/check.ts'
 

@@ -1,13 +1,12 @@
 import type { ServiceSpec } from '../../../proto/index.ts'
+import { pathsOfService, serviceVolumes } from '../../../services/data/selections.ts'
 import { discoverDatabases } from '../../data/marks/databases.ts'
 import { discoverPaths } from '../../data/paths/survey.ts'
-import { pathsOfService } from '../../data/paths/task-paths.ts'
 import {
   type VolumeDiscoveryDeps,
   discoverAllVolumes,
   discoverVolumes,
 } from '../../data/volumes/discovery.ts'
-import { serviceVolumes } from '../../data/volumes/mounted.ts'
 
 /**
  * Queries the nodes for the volumes and host paths that the specs mount. This runs before the specs

@@ -3,7 +3,7 @@
 // @see docs/reference/restrictions.md#engine-settings
 import type { NetworkDefaults, NetworkSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { nodeName, specName } from '../../../services/model/object-names.ts'
+import { nodeName, specName } from '../../../services/kinds/object-names.ts'
 import {
   type DriverOptions,
   optionSupport,

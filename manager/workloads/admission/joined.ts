@@ -1,9 +1,9 @@
 import type { ContainerSpec, ServiceSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { pluralize } from '../../../services/format/counted.ts'
-import { joinedService, joiningMode, serviceOfMode } from '../../../services/model/joined.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { isGlobal, isJob, desiredReplicas } from '../../../services/model/service.ts'
+import { joinedService, joiningMode, serviceOfMode } from '../../../services/service/joined.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { isGlobal, isJob, desiredReplicas } from '../../../services/service/service.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /**

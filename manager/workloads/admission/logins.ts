@@ -1,12 +1,12 @@
 // Revisions hold no registry credentials, so a stack keeps the latest ones of each service and
 // registry, for as long as a revision refers to them.
 import type { Service, ServiceSpec, Stack } from '../../../proto/index.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 import { credentialsOf, registryKey, withRegistryAuth } from '../../../services/spec/credentials.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { keepCredentials } from './service.ts'
-import { partsOf, revisionsOf } from '../revisions/stacks.ts'
+import { partsOf, revisionsOf } from '../../revisions/stacks.ts'
 
 /** @param services the stack's services before and after a deploy, in that order */
 export function withLogins(tx: ReadTx, stack: Stack, services: readonly Service[]): Stack {

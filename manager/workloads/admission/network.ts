@@ -1,6 +1,6 @@
 import type { IpamConfig, Network, NetworkSpec } from '../../../proto/index.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
-import { displayName, specName } from '../../../services/model/object-names.ts'
+import { displayName, specName } from '../../../services/kinds/object-names.ts'
 import { parseCidr } from '../../../services/net/ip.ts'
 import { isNodeLocal, LOCAL_DRIVERS } from '../../../services/net/local.ts'
 import { subnetsOf } from '../../../services/net/subnets.ts'

@@ -1,6 +1,6 @@
 import type { RolloutConfig, ServiceSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /**

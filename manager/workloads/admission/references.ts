@@ -8,8 +8,8 @@ import type {
   TaskSpec,
 } from '../../../proto/index.ts'
 import { StatusError, objectError } from '../../../runtime/errors.ts'
-import { displayName, nameOf, specName } from '../../../services/model/object-names.ts'
-import { maxReplicas } from '../../../services/model/service.ts'
+import { displayName, nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../../services/service/service.ts'
 import { containsIpv6, ipv6ToNumber, parseIpv6Cidr } from '../../../services/net/ipv6.ts'
 import { subnetAt, subnetsOf } from '../../../services/net/subnets.ts'
 import { addressFor, ipv6AddressFor } from '../../../services/template/expand.ts'
@@ -19,14 +19,19 @@ import { withExactNames } from './joined.ts'
 import { resolveRollout } from './order.ts'
 import { withErrorContext } from './error-context.ts'
 import { resolveServiceRoutes } from './routes.ts'
+import { withCopyDefaults } from '../../../services/seal/service.ts'
+import { cloneOf } from '../../state/copies.ts'
+import { labelledStack } from '../../state/owner.ts'
 
 /**
  * Replaces the network, secret and config names in a spec with their IDs, and derives the routes
- * that its labels declare.
+ * that its labels declare. A service of a sealed copy gets that stack's defaults.
  * @throws StatusError NotFound or InvalidArgument, with the service and the reference in the
  * message
  */
-export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
+export function resolveReferences(tx: ReadTx, given: ServiceSpec): ServiceSpec {
+  const origin = cloneOf(tx, labelledStack(given.annotations))
+  const spec = origin ? withCopyDefaults(given, origin.source) : given
   const { task } = withDirectoryVolumes(tx, spec)
   if (!task) return spec
   const what = `service ${specName(spec)}`
@@ -34,7 +39,8 @@ export function resolveReferences(tx: ReadTx, spec: ServiceSpec): ServiceSpec {
   return {
     ...spec,
     rollout,
-    routes: resolveServiceRoutes(tx, spec),
+    // A copy keeps the variables from which routes could be derived.
+    routes: origin && spec.routes.length === 0 ? [] : resolveServiceRoutes(tx, spec),
     task: resolveTaskReferences(tx, task, what, maxReplicas(spec) ?? 1),
   }
 }

@@ -2,10 +2,11 @@
 import { NodeRole, type ServiceSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
 import { setsUmask, UMASK_ENGINE } from '../../../services/container/umask.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { stepsOf } from '../../../services/model/pre-start.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { stepsOf } from '../../../services/release/pre-start.ts'
 import { requireUpgraded } from '../../state/peer-release.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { isManual } from '../../../services/schedule/manual.ts'
 
 /**
  * Checks only the settings that `before` lacks, so that a change of nodes never prevents scaling.
@@ -16,6 +17,10 @@ export function checkRestrictions(tx: ReadTx, spec: ServiceSpec, before: Service
   const what = `service ${specName(spec)}`
   if (container?.cgroupnsMode && !stored?.cgroupnsMode)
     requireUpgraded(tx.list('node'), `${what}: cgroup`)
+  if (isManual(spec.schedule) && !isManual(before?.schedule))
+    requireUpgraded(tx.list('node'), `${what}: a manual job`)
+  if (spec.schedule?.scheduledOnly && !before?.schedule?.scheduledOnly)
+    requireUpgraded(tx.list('node'), `${what}: "manual: false"`)
   const hasOverrides = (each: ServiceSpec | null): boolean =>
     stepsOf(each).some(({ overrides }) => overrides)
   if (hasOverrides(spec) && !hasOverrides(before))

@@ -2,10 +2,10 @@
 // resolves the secrets that hold certificates.
 import type { ServiceSpec, StandaloneContainerSpec, WebRoute } from '../../../proto/index.ts'
 import { objectOf, textOf, textsOf } from '../../../services/docker/containers/run-body.ts'
-import { bodyOf } from '../../../services/fields/docker-create.ts'
-import { stacksOfLabels } from '../../../services/model/compose-project.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { bodyOf } from '../../../services/permissions/docker-create.ts'
+import { stacksOfLabels } from '../../../services/project/compose-project.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
 import { mapCertificateSecrets } from '../../../services/routes/claims.ts'
 import { type RouteSource, withDerivedRoutes } from '../../../services/routes/derive.ts'
 import {
@@ -15,8 +15,7 @@ import {
 import { normalizeRoute } from '../../../services/routes/normalize.ts'
 import { type RoutableWorkload, validateWorkloadRoutes } from '../../../services/routes/workload.ts'
 import { failFor } from '../../../services/spec/check.ts'
-import { labelsOf, middlewareDefinitions } from '../../nodes/routes/middleware-definitions.ts'
-import { mayWrite, requireFeature } from '../../state/store/log-format.ts'
+import { labelsOf, middlewareDefinitions } from '../../routes/middleware-definitions.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { withErrorContext } from './error-context.ts'
 import { hasExpectedOwner, type ReferringWorkload, trusts } from '../../state/name-binding.ts'
@@ -77,7 +76,7 @@ function resolve(
       ? tx.byName(kind, name)
       : tx.list(kind).filter(each => storedOwner(each) === owner)
   const located = withSharedMiddlewares(tx, routes, owner, predecessors).map(route =>
-    withAuthScope(tx, storable(tx, route), owner),
+    withAuthScope(tx, route, owner),
   )
   return mapCertificateSecrets(located, ({ secretId, secretName }) => {
     const secret = withErrorContext(what, () => tx.resolve('secret', secretId || secretName))
@@ -124,23 +123,4 @@ function withAuthScope(tx: ReadTx, route: WebRoute, owner: string): WebRoute {
   return isKnown || !fromLabels
     ? route
     : { ...route, forwardAuth: { ...forwardAuth, inStack: true } }
-}
-
-/**
- * Keeps the options that the previous release lacks out of the log during an upgrade. That release
- * accepted the labels for them and closed the route, so such a workload can still be deployed.
- */
-function storable(tx: ReadTx, route: WebRoute): WebRoute {
-  const { backendTls, cors, rewrites, forwardAuth } = route
-  const isNew = backendTls || cors || rewrites.length > 0 || forwardAuth?.cookies.length
-  if (!isNew || mayWrite(tx, 'routeOptions')) return route
-  if (!route.fromLabels) requireFeature(tx, 'routeOptions')
-  return {
-    ...route,
-    backendTls: false,
-    cors: null,
-    rewrites: [],
-    forwardAuth: forwardAuth && { ...forwardAuth, cookies: [] },
-    closed: 'its labels require a finished upgrade; run skein upgrade --finish, and deploy again',
-  }
 }

@@ -1,6 +1,6 @@
 import type { SecretSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { validateSecret } from '../../../services/spec/validate.ts'
 
 /** Validates a secret's spec. @throws StatusError with code InvalidArgument or Unimplemented */

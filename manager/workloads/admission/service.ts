@@ -1,11 +1,15 @@
 import { make } from '../../../proto/codec.ts'
 import { RolloutPhase, v1, type Service, type ServiceSpec } from '../../../proto/index.ts'
-import { SERVICE_SPEC } from '../../../services/fields/specs.ts'
-import { displayName, nameOf, specName, nodeName } from '../../../services/model/object-names.ts'
+import { SERVICE_SPEC } from '../../../services/permissions/specs.ts'
+import { displayName, nameOf, specName } from '../../../services/kinds/object-names.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { changesMode, modeName } from '../../../services/model/service.ts'
-import { isPaused } from '../../../services/model/update.ts'
-import { withChosenOrders, withUpdateConfigs } from '../../../services/spec/default-order.ts'
+import { changesMode, modeName } from '../../../services/service/service.ts'
+import { isPaused } from '../../../services/release/update.ts'
+import {
+  withChosenOrders,
+  withKeptRollbackOrder,
+  withUpdateConfigs,
+} from '../../../services/spec/default-order.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { checkBytes, failFor } from '../../../services/spec/check.ts'
 import {
@@ -15,14 +19,12 @@ import {
 } from '../../../services/spec/credentials.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { LIMITS, serviceBytes, unstorableBytes } from '../../../services/spec/limits.ts'
-import { bundlesOf } from '../../../services/model/bundle.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { immediateEndpoint } from '../../allocator/endpoints.ts'
 import { checkPorts, type PortRelease } from '../../allocator/ports.ts'
 import { withRollout } from '../rollout/begin.ts'
 import { withWorkingRevision } from '../rollout/working.ts'
 import { runsWith } from '../schedules/runs.ts'
-import { requireFeature } from '../../state/store/log-format.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { checkVolumes } from '../../data/volumes/admission.ts'
 import {
@@ -35,20 +37,20 @@ import { transition } from '../rollout/machine.ts'
 import { resolveReferences } from './references.ts'
 import { withErrorContext } from './error-context.ts'
 import { checkAutoscale } from './autoscale.ts'
-import { carriedScaling, withoutUnplaced } from '../../../services/model/autoscale.ts'
-import { retainedSpecs, mapRetainedSpecs } from '../../../services/model/working-revision.ts'
+import { carriedScaling, withoutUnplaced } from '../../../services/service/autoscale.ts'
+import { retainedSpecs, mapRetainedSpecs } from '../../../services/release/working-revision.ts'
 import { withWithdrawnRoutes } from '../../../services/routes/working.ts'
-import { hasSameTasks } from '../../../services/model/same-tasks.ts'
+import { hasSameTasks } from '../../../services/release/same-tasks.ts'
 import { repositoryOf } from '../../../services/spec/image.ts'
 import { checkCount } from '../../../services/routes/validate-values.ts'
-import { withoutIgnoredErrors } from '../../../services/model/migrations.ts'
-import { stepImagesOf, stepsOf, withStepImages } from '../../../services/model/pre-start.ts'
-import { earlierManager } from '../../state/earlier-manager.ts'
+import { withoutIgnoredErrors } from '../../../services/release/migrations.ts'
+import { stepImagesOf, withStepImages } from '../../../services/release/pre-start.ts'
 import { checkRestrictions } from './restrictions.ts'
+import { withDataSharing } from './shared-data.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
- * @param stored the current spec, whose mounts an earlier release may have accepted without a limit
+ * @param stored the current spec, whose mounts may already exceed the limit
  * @throws StatusError InvalidArgument or Unimplemented
  */
 export function normalizeServiceSpec(
@@ -78,6 +80,8 @@ export interface SpecOrigin {
   readonly mayChangeMode?: boolean
   /** Set by a deploy, which changes several services together. */
   readonly isReleased?: PortRelease
+  /** Whether the user is shown sharedDataAnnouncement(). */
+  readonly announces?: boolean
 }
 
 /**
@@ -90,10 +94,10 @@ export function admitNewService(
   requested: ServiceSpec,
   { nowMs, images, message, isReleased }: SpecOrigin,
 ): Service {
-  checkFeatures(tx, requested)
   checkRestrictions(tx, requested, null)
   const resolved = resolveReferences(tx, withHiddenValues(tx, requested, null))
-  const spec = withImageId(withChosenOrders(resolved, null), undefined, images)
+  const pinned = withImageId(withChosenOrders(resolved, null), undefined, images)
+  const spec = withDataSharing(tx, { id, spec: null }, pinned)
   checkPorts(tx, spec, '', isReleased)
   checkVolumes(tx, spec)
   checkAutoscale(spec)
@@ -127,7 +131,7 @@ export function admitServiceUpdate(
   tx: ReadTx,
   service: Service,
   requested: ServiceSpec,
-  { nowMs, images, message = '', mayChangeMode, isReleased }: SpecOrigin,
+  { nowMs, images, message = '', mayChangeMode, isReleased, announces }: SpecOrigin,
 ): Service | undefined {
   requireChangeable(service)
   const before = service.spec
@@ -148,13 +152,13 @@ export function admitServiceUpdate(
       `service mode change is not allowed (from ${modeName(before)} to ${modeName(submitted)}); remove the service and create it again`,
     )
   }
-  checkFeatures(tx, submitted)
   checkRestrictions(tx, submitted, before)
-  const spec = withUpdatedImages(
+  const pinned = withUpdatedImages(
     keepCredentials(withChosenOrders(resolveReferences(tx, submitted), before), service),
     service,
     images,
   )
+  const spec = withKeptRollbackOrder(withDataSharing(tx, service, pinned, announces), before)
   if (!equal(spec.endpoint, before?.endpoint)) checkPorts(tx, spec, service.id, isReleased)
   const isStopped = service.rollout?.phase === RolloutPhase.ROLLOUT_STOPPED
   if (equal(spec, before) && !isStopped)
@@ -207,7 +211,7 @@ export function requireChangeable(service: Service): void {
 
 /**
  * Rejects a spec that exceeds the size limit, unless it is no larger than the previous spec,
- * because earlier releases accepted larger specs. Returns whether the previous spec is small enough
+ * so that a stored spec can always be updated. Returns whether the previous spec is small enough
  * to be stored alongside the new one.
  */
 function checkSize(spec: ServiceSpec, before: ServiceSpec | null): boolean {
@@ -227,19 +231,6 @@ export function newService(id: string, spec: ServiceSpec, nowMs: number, message
   const endpoint = immediateEndpoint(spec)
   const service = { ...make(v1.Service, { id, message }), spec, endpoint, ...runs }
   return withRollout(undefined, service, nowMs)
-}
-
-function checkFeatures(tx: ReadTx, spec: ServiceSpec): void {
-  if (bundlesOf(spec.task?.container).length > 0) requireFeature(tx, 'bundles')
-  if (spec.autoscale) requireFeature(tx, 'autoscaling')
-  if (spec.priority) requireFeature(tx, 'priorities')
-  const manager = stepsOf(spec).length > 0 && earlierManager(tx)
-  if (manager)
-    throw objectError(
-      'FailedPrecondition',
-      `service ${specName(spec)}`,
-      `pre_start requires Skein 0.6 or later on every manager; upgrade manager ${nodeName(manager)}, which runs ${manager.description?.skeinVersion}`,
-    )
 }
 
 /**

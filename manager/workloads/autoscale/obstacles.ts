@@ -1,9 +1,9 @@
 // Finds the reasons, other than the load, to keep a service's replica count or to lower it.
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
-import { runningReplicas, withoutUnplaced } from '../../../services/model/autoscale.ts'
-import { LOOP_FROM } from '../../../services/model/crash.ts'
-import { effectiveService, rolloutOutcome } from '../../../services/model/rollout.ts'
-import { createdAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { runningReplicas, withoutUnplaced } from '../../../services/service/autoscale.ts'
+import { LOOP_FROM } from '../../../services/task/crash.ts'
+import { effectiveService, rolloutOutcome } from '../../../services/release/rollout.ts'
+import { createdAtMs, isDesired, observedState } from '../../../services/task/task.ts'
 import { keptTarget } from '../admission/autoscale.ts'
 import { DOWN_WINDOW_MS, type ScalingInput } from './decide.ts'
 

@@ -1,55 +1,51 @@
 // A program that watches a bind-mounted file never sees an edit on another node, and no command is
 // sent that could be rejected. The leader therefore compares the files, and status reports them.
-import pLimit from 'p-limit'
-import type { HostFile, StandaloneContainer, Task } from '../../../proto/index.ts'
+import type { HostFile, Task } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { runBinds } from '../../../services/docker/containers/run-binds.ts'
-import { boundPaths } from '../../../services/model/host-path.ts'
-import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/model/paths-request.ts'
-import { hasProcess } from '../../../services/model/task.ts'
+import { runBinds } from '../../../services/docker/containers/run-mounts.ts'
+import { boundPaths } from '../../../services/data/host-path.ts'
+import { PATHS_PER_REQUEST, pathsRequest } from '../../../services/data/paths-request.ts'
+import { hasProcess } from '../../../services/task/task.ts'
 import type { NodeLoopDeps } from '../../data/volumes/node-orders.ts'
-import type { LeaderLoop } from '../../loops/loop.ts'
+import { ObjectController, type ObjectOperation } from '../../controller/controller.ts'
+import type { LeaderLoop } from '../../controller/loop.ts'
 import { queryEngine } from '../../nodes/engines/engine-query.ts'
 import { digestOf } from '../../data/paths/stored-files.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
+import type { Tx } from '../../state/store/types.ts'
 import { chunks } from '../../../runtime/collections.ts'
 
 const CHECK_MS = 15_000
-const MAX_CONCURRENT_QUERIES = 16
 
 /** Maintains StandaloneContainer.outdatedFile. */
 export function fileCopyChecker(deps: NodeLoopDeps): LeaderLoop {
-  let isPolling = false
-  const check = async (writer: LoopWriter, container: StandaloneContainer): Promise<void> => {
-    const { id, taskId, outdatedFile: before = '' } = container
-    const task = deps.store.view(tx => tx.get('task', taskId))
+  const probe = (id: string, task: Task): ObjectOperation<string> => ({
+    key: task.id,
+    everyMs: CHECK_MS,
+    run: () => findOutdated(deps, task),
     // The last result stays while a node does not respond.
-    const outdatedFile = isAwayFromFiles(task)
-      ? await loop.untilStopped(findOutdated(deps, task).catch(() => before))
-      : ''
-    if (outdatedFile === before) return
-    await writer.one({ kind: 'container', id }, tx => {
-      const now = tx.get('container', id)
-      if (now?.taskId === taskId) tx.update('container', { ...now, outdatedFile })
-    })
-  }
-  const loop: Reconciler = new Reconciler(deps, {
+    store: (tx, outcome) => 'result' in outcome && record(tx, id, task.id, outcome.result),
+  })
+  return new ObjectController(deps, {
     name: 'file-copies',
-    notice: change =>
-      change.kind === 'container' && !change.before && !isPolling && hasFiles(change.after),
-    async pass(writer) {
-      const containers = deps.store.view(tx => tx.list('container').filter(hasFiles))
-      isPolling = containers.length > 0
-      await pLimit(MAX_CONCURRENT_QUERIES).map(containers, each => check(writer, each))
-      return isPolling ? deps.clock.now() + CHECK_MS : undefined
+    resource: 'data_checks',
+    kind: 'container',
+    select: ({ spec }) => Boolean(spec?.files.length),
+    decide(tx, { id, taskId }) {
+      const task = tx.get('task', taskId)
+      if (isAwayFromFiles(task)) return { operations: [probe(id, task)] }
+      record(tx, id, taskId, '')
+      return {}
     },
   })
-  return loop
 }
 
-function hasFiles(container: StandaloneContainer | undefined): boolean {
-  return Boolean(container?.spec?.files.length)
+/** Returns false if the container has another task by now. */
+function record(tx: Tx, id: string, taskId: string, outdatedFile: string): boolean {
+  const container = tx.get('container', id)
+  if (container?.taskId !== taskId) return false
+  if (outdatedFile !== (container.outdatedFile ?? ''))
+    tx.update('container', { ...container, outdatedFile })
+  return true
 }
 
 function isAwayFromFiles(task: Task | undefined): task is Task {

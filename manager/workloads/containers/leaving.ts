@@ -1,8 +1,8 @@
 // As with Docker, a host that leaves the cluster keeps running its standalone containers.
 // @see docs/operations/backup-and-restore.md#rejoin-a-host
 import type { Node, Task } from '../../../proto/index.ts'
-import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { hasExclusiveVolume } from '../../../services/data/fencing.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { isOutdated } from '../../state/peer-release.ts'
 import type { Tx } from '../../state/store/types.ts'
 

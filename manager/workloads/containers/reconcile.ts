@@ -8,10 +8,10 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { hasExclusiveVolume, wasFenced } from '../../../services/model/fencing.ts'
-import { acceptsTasks, isEngineDown, isEngineUp } from '../../../services/model/node.ts'
-import { specName } from '../../../services/model/object-names.ts'
-import { platformCheck } from '../../../services/model/platform.ts'
+import { hasExclusiveVolume, wasFenced } from '../../../services/data/fencing.ts'
+import { acceptsTasks, isEngineDown, isEngineUp } from '../../../services/node/node.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
+import { platformCheck } from '../../../services/image/platform.ts'
 import {
   appliedAtMs,
   diedWithoutEngine,
@@ -20,12 +20,12 @@ import {
   isTerminal,
   OWNER_LABEL,
   observedState,
-} from '../../../services/model/task.ts'
-import { satisfies } from '../../../services/model/task-constraints.ts'
-import { isMoving } from '../../../services/model/task-shutdown.ts'
+} from '../../../services/task/task.ts'
+import { satisfies } from '../../../services/task/constraints.ts'
+import { isMoving } from '../../../services/task/shutdown.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
 import { delayOf } from '../orchestrator/move.ts'
-import { routeHoldEndMs } from '../../../services/model/route-hold.ts'
+import { routeHoldEndMs } from '../../../services/routes/route-hold.ts'
 
 // Reconciles standalone containers. A task represents the container on its node from creation to
 // removal, while the engine runs the container and applies its restart policy. Managers only
@@ -48,7 +48,7 @@ export interface ContainerReconcileInput {
   readonly task: Task | undefined
   /** The replacement task on the node that the container's volume is moving to. */
   readonly successor?: Task | undefined
-  readonly nodes: ReadonlyMap<string, Node>
+  readonly nodes: { get(id: string): Node | undefined; values(): Iterable<Node> }
   /**
    * Whether the task's node is out of service and holds the data of a volume or host path that the
    * task mounts. Defaults to false.
@@ -99,7 +99,7 @@ export function decideContainer(input: ContainerReconcileInput): ContainerDecisi
 function decidePlacement(input: ContainerReconcileInput): ContainerDecision {
   const { container, task, successor, nodes, hasData = false, nowMs } = input
   if (!task) return { do: 'forget' }
-  const isRemoved = task.nodeId !== '' && !nodes.has(task.nodeId)
+  const isRemoved = task.nodeId !== '' && !nodes.get(task.nodeId)
   if (container.staysOnHost)
     return isRemoved ? { do: 'forget' } : awaitRejoin(nodes.get(task.nodeId), nowMs)
   // The move was abandoned, so the volume stays on the old node, where the previous task has
@@ -224,6 +224,7 @@ export function taskOf(
     spec: spec?.task ?? null,
     endpoint: ports.length > 0 ? endpoint : null,
     networks: before?.networks ?? [],
+    ...(before?.addressGroup && { addressGroup: before.addressGroup }),
     routePorts: routePortsOf(spec?.routes ?? []),
     engine: {
       config: spec?.engineConfig ?? new Uint8Array(),

@@ -2,7 +2,7 @@ import type { Node, Task } from '../../../proto/index.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
 import type { OutsideUsers } from '../../data/volumes/outside-users.ts'
 import type { Kind, ReadTx, StoreObject } from '../../state/store/types.ts'
-import type { ClusterView } from '../scheduler/cluster-view.ts'
+import type { ClusterView } from '../../scheduler/cluster-view.ts'
 
 /** What the user who requests a drain may see and move. */
 export interface DrainAccess {

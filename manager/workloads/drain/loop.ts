@@ -1,14 +1,13 @@
+import { mountedVolumes } from '../../../services/data/selections.ts'
 import { isOn } from '../../data/volumes/together.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { Node } from '../../../proto/index.ts'
+import { ObjectController } from '../../controller/controller.ts'
+import type { LeaderLoop, LoopDeps } from '../../controller/loop.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { drained } from './plan.ts'
 import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
-import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
+import { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
 import { moveObstacle, beginMove } from '../../data/volumes/move/request.ts'
-import { mountedVolumes } from '../../data/volumes/mounted.ts'
-import { createdAtMs, isDesired } from '../../../services/model/task.ts'
+import { createdAtMs, isDesired } from '../../../services/task/task.ts'
 import { newId } from '../../../runtime/random.ts'
 
 /**
@@ -16,24 +15,15 @@ import { newId } from '../../../runtime/random.ts'
  * volumes have left. If a volume stays, the drain is marked as failed and the node keeps its tasks.
  */
 export function drainFinisher(deps: LoopDeps): LeaderLoop {
-  return new Reconciler(deps, {
+  return new ObjectController(deps, {
     name: 'drain-finisher',
-    notice: change =>
-      change.kind === 'volume'
-        ? Boolean(change.before?.move) && !change.after?.move
-        : change.kind === 'node' && isWaiting(change.after),
-    pass: async (writer): Promise<undefined> => {
-      for (const { id } of deps.store.view(tx => tx.list('node').filter(isWaiting)))
-        await writer.one({ kind: 'node', id }, tx => {
-          startQueued(tx, id, deps)
-          finish(tx, id)
-        })
+    kind: 'node',
+    select: ({ drain }) => drain?.failed === false,
+    decide(tx, { id }) {
+      startQueued(tx, id, deps)
+      finish(tx, id)
     },
   })
-}
-
-function isWaiting(node: Node | undefined): boolean {
-  return node?.drain?.failed === false
 }
 
 /** Starts the moves that have waited for another node's copy of their volumes. */
@@ -83,7 +73,7 @@ function hasNewData(tx: ReadTx, nodeId: string, sinceMs: number): boolean {
   return tx
     .tasksOnNode(nodeId)
     .filter(task => isDesired(task) && task.slot !== 0 && createdAtMs(task) >= sinceMs)
-    .flatMap(mountedVolumes)
+    .flatMap(task => mountedVolumes(task))
     .flatMap(({ name, isRequired }) => (isRequired ? tx.byName('volume', name) : []))
     .some(volume => isOn(volume, nodeId) && !volume.directory?.backupOnly)
 }

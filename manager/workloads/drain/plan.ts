@@ -4,29 +4,32 @@ import {
   type DrainVolume,
   type Node,
   NodeAvailability,
+  type PlanDrainRequest,
   type PlanDrainResponse,
   type Task,
-  type PlanDrainRequest,
+  TaskState,
 } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { directoryOn } from '../../../services/model/bound-volume.ts'
-import { isLostNode } from '../../../services/model/node.ts'
-import { occupyingTasks, stepWithoutReplacement } from '../../../services/model/drain.ts'
-import { displayName, nameOf } from '../../../services/model/object-names.ts'
-import { tiedMemberWarnings } from '../../../services/model/tied-members.ts'
+import { directoryOn } from '../../../services/data/bound-volume.ts'
+import { isLostNode } from '../../../services/node/node.ts'
+import { occupyingTasks, stepWithoutReplacement } from '../../../services/node/drain.ts'
+import { displayName, nameOf } from '../../../services/kinds/object-names.ts'
+import { tiedMemberWarnings } from '../../../services/group/tied-members.ts'
 import { withAvailability, withDispensable } from '../../data/slot-data.ts'
-import { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
+import { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
 import type { DrainDryRun } from './dry-run.ts'
-import { displace, placeReplacements, type Displacement } from './replacements.ts'
+import { displace, type Displacement, placeReplacements } from './replacements.ts'
 import { displacedStep, followerStep } from './steps.ts'
 import {
+  planPreferredMoves,
   planVolumeMoves,
+  reasonToStay,
   type VolumeGroupPlan,
   volumesOn,
-  planPreferredMoves,
-  reasonToStay,
 } from './volumes.ts'
-import { withGroupWaits } from './group-waits.ts'
+import { groupObstacle } from '../../gate/group.ts'
+import { statusIn } from '../../state/task-status.ts'
+import { waitText } from '../../../services/wait/wait.ts'
 
 export interface DrainPlan {
   /** The part of the plan that the user may view. */
@@ -124,4 +127,38 @@ function withAnonymousData(displacement: Displacement): Displacement {
 
 function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   return naturalCompare(a.name, b.name)
+}
+
+/**
+ * Adds to a drain's plan the members that their group cannot spare.
+ * @param steps in the order of their slots. A member that stays down holds up the later ones.
+ */
+function withGroupWaits(
+  { tx, nowMs }: DrainDryRun,
+  steps: readonly DrainStep[],
+): readonly DrainStep[] {
+  const down = new Set<string>()
+  const destinations = new Map(steps.map(step => [step.taskId, step.toNodeId]))
+  const latest = (task: Task): Task =>
+    down.has(task.id)
+      ? { ...task, status: statusIn(task, TaskState.SHUTDOWN, '', nowMs) }
+      : { ...task, nodeId: destinations.get(task.id) || task.nodeId }
+  return steps.map(step => {
+    const task = tx.get('task', step.taskId)
+    if (task && step.action === 'stop-then-move') {
+      const wait = groupObstacle(tx, [task])
+      return wait ? { ...step, text: `${step.text}, after ${waitText(wait)}` } : step
+    }
+    if (!task || step.action !== 'stop') return step
+    const wait = groupObstacle(tx, [task], { latest, staysDown: true })
+    if (wait)
+      return {
+        ...step,
+        action: 'stay',
+        blocked: true,
+        text: `keeps running here, ${waitText(wait)}`,
+      }
+    down.add(task.id)
+    return step
+  })
 }

@@ -6,21 +6,21 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
+import { isDesired, isRunnable, observedState } from '../../../services/task/task.ts'
 import { localNetworks } from '../../allocator/tasks.ts'
 import { isDeployedFromFile } from '../../state/owner.ts'
 import { statusIn } from '../../state/task-status.ts'
 import { NO_FACTS } from '../orchestrator/facts.ts'
 import type { ReconcileInput } from '../orchestrator/plan.ts'
 import { reconcile } from '../orchestrator/reconcile.ts'
-import { hasOwnRequirements } from '../scheduler/filters/capacity-filters.ts'
-import { placeAll } from '../scheduler/place-all.ts'
-import { toAssignedTask } from '../scheduler/place.ts'
-import { isPending } from '../scheduler/waiting.ts'
+import { hasOwnRequirements } from '../../scheduler/filters/capacity-filters.ts'
+import { placeAll } from '../../scheduler/place-all.ts'
+import { toAssignedTask } from '../../scheduler/place.ts'
+import { isPending } from '../../scheduler/waiting.ts'
 import type { ReplacementRun } from './dry-run.ts'
-import { previewEviction } from '../scheduler/priority/evictions.ts'
-import type { TaskPlacement } from '../scheduler/node-info.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { previewEviction } from '../../scheduler/priority/evictions.ts'
+import type { TaskPlacement } from '../../scheduler/node-info.ts'
+import { exclusiveReason } from '../../../services/task/overlap.ts'
 
 /** The orchestrator's decision for a task on the drained node. */
 export interface Displacement {
@@ -136,7 +136,6 @@ function reconcileInput(
     nodes,
     nowMs,
     ledForMs: Infinity,
-    mayAwaitPorts: false,
     sidecars: [],
     unfitIds: new Set(),
     lostJoinIds: new Set(tasks.filter(hasLostJoin).map(({ id }) => id)),

@@ -1,20 +1,24 @@
 // Describes what a drain does to each task.
 import type { DrainStep, Task } from '../../../proto/index.ts'
-import { drainStep, stepWithoutReplacement } from '../../../services/model/drain.ts'
-import { nodeNameOf } from '../../../services/model/object-names.ts'
-import { isEngineDown, isLostNode } from '../../../services/model/node.ts'
+import {
+  anonymousVolumes,
+  mountedVolumes,
+  preferredPaths,
+} from '../../../services/data/selections.ts'
+import { drainStep, stepWithoutReplacement } from '../../../services/node/drain.ts'
+import { normalPath } from '../../../services/data/host-path.ts'
+import { nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { isEngineDown, isLostNode } from '../../../services/node/node.ts'
 import { movesStopFirst } from '../../../services/spec/default-order.ts'
 import { CONFIGURED_ORDER } from '../../gate/handover.ts'
 import { isDeployedFromFile } from '../../state/owner.ts'
-import { mountedVolumes } from '../../data/volumes/mounted.ts'
-import { explainOn } from '../scheduler/explain.ts'
-import { volumeOnAllNodes } from '../scheduler/filters/data-home.ts'
+import { explainOn } from '../../scheduler/explain.ts'
+import { volumeOnAllNodes } from '../../scheduler/filters/data-home.ts'
 import type { DrainDryRun, ReplacementRun } from './dry-run.ts'
 import type { Displacement } from './replacements.ts'
 import { pluralize } from '../../../services/format/counted.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
-import { isPreferredTarget } from '../../../services/model/kept-volumes.ts'
-import { isDataGivenUp, waitsForSlotData, preferredPaths } from '../../data/slot-data.ts'
+import { exclusiveReason } from '../../../services/task/overlap.ts'
+import { isDataGivenUp, waitsForSlotData } from '../../data/slot-data.ts'
 
 /** Describes a task that moves with its volumes. */
 export function followerStep({ tx }: DrainDryRun, task: Task, toNodeId: string): DrainStep {
@@ -106,9 +110,8 @@ export function volumesLeft(
 }
 
 /** @param areEmpty omits the volumes that AnonymousVolumes.are_empty covers */
-function anonymousVolumesOf({ status, storage, spec }: Task, areEmpty = false): readonly string[] {
-  const volumes = status?.anonymousVolumes?.names ?? storage?.inheritedVolumes ?? {}
-  return Object.keys(volumes)
-    .filter(target => !areEmpty || isPreferredTarget(spec, target))
-    .map(target => `the anonymous volume at ${target}`)
+function anonymousVolumesOf(task: Task, areEmpty = false): readonly string[] {
+  return anonymousVolumes(task)
+    .filter(({ isRequired }) => !areEmpty || !isRequired)
+    .map(({ mount }) => `the anonymous volume at ${normalPath(mount.target)}`)
 }

@@ -1,24 +1,27 @@
 // Plans the moves of the volumes on a node that is about to be drained.
 import { make } from '../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume } from '../../../proto/index.ts'
+import { mountedVolumes } from '../../../services/data/selections.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { displayName, nameOf } from '../../../services/model/object-names.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { displayName, nameOf } from '../../../services/kinds/object-names.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { isDataGivenUp } from '../../data/slot-data.ts'
-import { mountedVolumes } from '../../data/volumes/mounted.ts'
 import { movedCopies } from '../../data/volumes/move/end.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
 import { isOn } from '../../data/volumes/together.ts'
-import { boundDirectory } from '../../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../../services/data/bound-volume.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
-import type { DestinationPlanner, VolumeDestination } from '../scheduler/data-groups/destination.ts'
-import type { SchedulerNodeInfo } from '../scheduler/node-info.ts'
-import { placementOn, toAssignedTask } from '../scheduler/place.ts'
-import { isPending } from '../scheduler/waiting.ts'
+import type {
+  DestinationPlanner,
+  VolumeDestination,
+} from '../../scheduler/data-groups/destination.ts'
+import type { SchedulerNodeInfo } from '../../scheduler/node-info.ts'
+import { placementOn, toAssignedTask } from '../../scheduler/place.ts'
+import { isPending } from '../../scheduler/waiting.ts'
 import type { DrainAccess, DrainDryRun } from './dry-run.ts'
 import { storedVolumesToMove } from '../../data/volumes/move/members.ts'
-import { requiredVolumeObstacle } from '../slot-data/decide.ts'
-import { stepWithoutReplacement } from '../../../services/model/drain.ts'
+import { requiredVolumeObstacle } from '../../relocation/slot-data/decide.ts'
+import { stepWithoutReplacement } from '../../../services/node/drain.ts'
 
 /** The outcome for volumes that must move together. */
 export interface VolumeGroupPlan {
@@ -68,7 +71,7 @@ export function planPreferredMoves(
     .tasksOnNode(node.id)
     .filter(task => !stepWithoutReplacement(task, tx.get('service', task.serviceId)))
     .filter(task => !isDataGivenUp(node, task))
-    .map(mountedVolumes)
+    .map(task => mountedVolumes(task))
     .filter(volumes => !volumes.some(({ isRequired }) => isRequired))
     .flatMap(volumes => volumes.flatMap(({ name }) => tx.byName('volume', name)))
     .filter(volume => isOn(volume, node.id) && !planned.has(volume.id))

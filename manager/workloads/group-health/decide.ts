@@ -1,11 +1,11 @@
 // Decides for how long an unhealthy member keeps running.
 // @see docs/design/groups.md#unhealthy-members
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
-import type { PeerHealth } from '../../../services/model/group-health.ts'
-import type { GroupMember } from '../../../services/model/group-members.ts'
-import { observedState } from '../../../services/model/task.ts'
-import { isUpdating } from '../../../services/model/update.ts'
-import { groupSettings } from '../../../services/model/group-settings.ts'
+import type { PeerHealth } from '../../../services/group/health.ts'
+import type { GroupMember } from '../../../services/group/members.ts'
+import { observedState } from '../../../services/task/task.ts'
+import { isUpdating } from '../../../services/release/update.ts'
+import { groupSettings } from '../../../services/group/settings.ts'
 
 /** How long a member may take to rejoin healthy peers, in addition to two health checks. */
 export const REJOIN_MS = 30_000

@@ -2,8 +2,8 @@
 // remedy, so members that cannot move are not reported.
 import type { CrowdedGroup } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import type { MemberGroup } from '../../../services/model/group.ts'
-import { nameOf, nodeNameOf } from '../../../services/model/object-names.ts'
+import type { MemberGroup } from '../../../services/group/group.ts'
+import { nameOf, nodeNameOf } from '../../../services/kinds/object-names.ts'
 import type { DrainAccess } from '../drain/dry-run.ts'
 import { memberNodes, movingMembers, type SpreadInput, spreadGroup } from '../rebalance/members.ts'
 

@@ -2,9 +2,9 @@
 // workload, so they can be shown to everyone who may view the service.
 import type { Task } from '../../../proto/index.ts'
 import type { ReplacementRun } from '../drain/dry-run.ts'
-import { filtersFor } from '../scheduler/filters.ts'
-import { JOINED_SERVICE } from '../scheduler/filters/joined-service.ts'
-import { LOCAL_DATA } from '../scheduler/filters/local-data.ts'
+import { filtersFor } from '../../scheduler/filters.ts'
+import { JOINED_SERVICE } from '../../scheduler/filters/joined-service.ts'
+import { LOCAL_DATA } from '../../scheduler/filters/local-data.ts'
 import { UNFENCED_REMEDY } from '../../data/unfenced.ts'
 
 export interface LossObstacle {

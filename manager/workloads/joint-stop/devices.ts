@@ -1,9 +1,9 @@
 // Looks for new bind devices on the nodes before a joint stop. Whether a share can be mounted is
 // known only when a task starts.
 import type { Service, TaskSpec } from '../../../proto/index.ts'
-import { nodeNameOf } from '../../../services/model/object-names.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { bindDevice } from '../../../services/model/volume-driver.ts'
+import { nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
+import { bindDevice } from '../../../services/data/volume-driver.ts'
 import type { PathSurvey } from '../../data/paths/surveyed.ts'
 import { declaredMounts, recreatedVolumes } from '../../data/volumes/driver-options.ts'
 import type { ReadTx } from '../../state/store/types.ts'

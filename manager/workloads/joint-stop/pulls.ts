@@ -3,13 +3,12 @@
 // nothing but the image, and is never allowed to start.
 import { make } from '../../../proto/codec.ts'
 import { type Service, type Task, TaskState, v1 } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
 import { memoized } from '../../../runtime/collections.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
-import { hasSameImage } from '../../../services/model/same-tasks.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { acceptsTasks } from '../../../services/node/node.ts'
+import { hasSameImage } from '../../../services/release/same-tasks.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
+import { isRunnable, observedState } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { newService } from '../admission/service.ts'
 import { oneOffJob } from '../one-off/job.ts'
@@ -82,13 +81,8 @@ function nodesWithoutImage(tx: ReadTx, service: Service): readonly string[] {
   const used = [...new Set(tasks.filter(isRunnable).map(({ nodeId }) => nodeId))]
     .flatMap(id => tx.get('node', id) ?? [])
     .filter(node => acceptsTasks(node) && nodeMatches(service, node))
-  if (used.length > 0)
-    return used
-      .filter(({ id, description }) => !having.has(id) && supports(description, 'oneOffCommands'))
-      .map(({ id }) => id)
-  const eligible = tx.list('node').filter(node => acceptsTasks(node) && nodeMatches(service, node))
-  const canRun = eligible.length > 0
-  if (canRun && !eligible.some(node => supports(node.description, 'oneOffCommands'))) return []
+  if (used.length > 0) return used.filter(({ id }) => !having.has(id)).map(({ id }) => id)
+  const canRun = tx.list('node').some(node => acceptsTasks(node) && nodeMatches(service, node))
   // A global service has no task to wait for if no node qualifies.
   return having.size > 0 || (!canRun && service.spec?.mode === 'global') ? [] : ['']
 }

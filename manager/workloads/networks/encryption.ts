@@ -5,33 +5,22 @@ import type { EncryptionStep, Network } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { isEncrypting } from '../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
+import { ObjectController } from '../../controller/controller.ts'
+import type { LeaderLoop, LoopDeps } from '../../controller/loop.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
-/** Each pass reads all tasks, so the reports of many nodes are handled together. */
+/** Each decision reads all tasks, so the reports of many nodes are handled together. */
 const DEBOUNCE_MS = 100
 
 export function networkEncryption(deps: LoopDeps): LeaderLoop {
-  let isActive = false
-  return new Reconciler(deps, {
+  return new ObjectController(deps, {
     name: 'encryption',
     debounceMs: DEBOUNCE_MS,
-    notice: change =>
-      change.kind === 'network'
-        ? change.after !== undefined && isEncrypting(change.after)
-        : isActive && (change.kind === 'node' || change.kind === 'task'),
-    pass: async (writer): Promise<undefined> => {
-      const networks = deps.store.view(tx => tx.list('network').filter(isEncrypting))
-      isActive = networks.length > 0
-      await writer.all(networks, {
-        subject: ({ id }) => ({ kind: 'network', id }),
-        change: (tx, { id }) => {
-          const network = tx.get('network', id)
-          const next = network && advanceEncryption(tx, network, deps.clock.now())
-          if (next && !equal(next, network)) tx.update('network', next)
-        },
-      })
+    kind: 'network',
+    select: isEncrypting,
+    decide(tx, network, nowMs) {
+      const next = advanceEncryption(tx, network, nowMs)
+      if (!equal(next, network)) tx.update('network', next)
     },
   })
 }

@@ -8,15 +8,15 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { effectiveService, rolloutOutcome } from '../../../services/model/rollout.ts'
+import { effectiveService, rolloutOutcome } from '../../../services/release/rollout.ts'
 import {
   holdsResources,
   isJobTask,
   isRunnable,
   isVacating,
   observedState,
-} from '../../../services/model/task.ts'
-import { mapRetainedSpecs } from '../../../services/model/working-revision.ts'
+} from '../../../services/task/task.ts'
+import { mapRetainedSpecs } from '../../../services/release/working-revision.ts'
 import { tasksOnNetwork } from '../../../services/net/ingress.ts'
 import {
   blocksAllocation,
@@ -25,10 +25,10 @@ import {
   successorOf,
 } from '../../allocator/replaced-networks.ts'
 import { gapLimit, isWrittenOff } from '../../gate/handover.ts'
-import type { LoopWriter } from '../../loops/writer.ts'
+import type { LoopWriter } from '../../controller/writer.ts'
 import type { ReadTx, Store, Tx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
-import { stackOf } from '../revisions/stacks.ts'
+import { stackOf } from '../../revisions/stacks.ts'
 
 export interface NetworkMove {
   readonly old: Network

@@ -1,13 +1,13 @@
 // Finds the workloads on a network that do not belong to the stack which a deploy changes.
 import type { Service } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isRunnable } from '../../../services/model/task.ts'
-import { outgoingSpec } from '../../../services/model/working-revision.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isRunnable } from '../../../services/task/task.ts'
+import { outgoingSpec } from '../../../services/release/working-revision.ts'
 import type { ReferringWorkload } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { isOn } from './attachments.ts'
-import { stackOf } from '../revisions/stacks.ts'
+import { stackOf } from '../../revisions/stacks.ts'
 
 /** Describes each service and container outside the stack that is attached to the network. */
 export function outsideWorkloads(tx: ReadTx, stack: string, networkId: string): readonly string[] {

@@ -10,16 +10,16 @@ import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { startsDatabase } from '../../../services/model/databases.ts'
-import { isAnonymousMount, isScratchTarget } from '../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
-import { isActive, isStandalone, taskName } from '../../../services/model/task.ts'
+import { startsDatabase } from '../../../services/data/databases.ts'
+import { isAnonymousMount, isScratchTarget } from '../../../services/data/kept-volumes.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
+import { writtenVolumes } from '../../../services/task/shutdown.ts'
+import { isActive, isStandalone, taskName } from '../../../services/task/task.ts'
 import { exclusiveVolumes } from '../../data/volumes/exclusive.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { stackOf } from '../revisions/stacks.ts'
+import { stackOf } from '../../revisions/stacks.ts'
 
 /**
  * Only spares the user a wait. The scheduler is what keeps two tasks off an exclusive volume.
@@ -110,6 +110,6 @@ export function temporaryVolumeWarnings(spec: ServiceSpec, { oneOff }: Service):
     .filter(({ target }) => oneOff?.anonymousVolumes[target] === undefined)
     .map(
       ({ target }) =>
-        `the anonymous volume at ${target} starts empty and is removed with the command; to share data with the service, use a named volume`,
+        `the anonymous volume at ${target} starts empty, and is set aside if the command writes to it; to share data with the service, use a named volume`,
     )
 }

@@ -9,12 +9,12 @@ import {
   VolumeLocality,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { storedOwner } from '../../state/owner.ts'
 import { derivedName, hookJob } from '../rollout/hook.ts'
 import { beginRun } from '../schedules/runs.ts'
 import type { OneOffPlace } from '../../state/slot-place.ts'
-import { overriddenEnv } from '../../../services/model/commands.ts'
+import { overriddenEnv } from '../../../services/task/commands.ts'
 
 const NAME_ID_LENGTH = 6
 

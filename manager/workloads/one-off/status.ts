@@ -7,7 +7,7 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { observedState } from '../../../services/task/task.ts'
 
 /** The exit codes of `docker run` for a command that has no exit code of its own. */
 const [FAILED, NOT_EXECUTABLE, NOT_FOUND] = [125, 126, 127]

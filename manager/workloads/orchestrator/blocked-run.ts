@@ -1,7 +1,7 @@
 // An update does not restart a scheduled job's run. A run that cannot start under the earlier spec
 // would never end, however, and later runs would be skipped or queued behind it.
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { isDesired, observedState } from '../../../services/task/task.ts'
 import type { PlanDraft } from './draft.ts'
 import { isExcluded } from './global.ts'
 import { hasEnded } from './job-end.ts'

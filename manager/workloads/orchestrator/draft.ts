@@ -10,14 +10,14 @@ import type {
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, TaskState, v1 } from '../../../proto/index.ts'
-import { activeConfig, isPaused, isUpdating } from '../../../services/model/update.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { appliedAtMs, createdAtMs, observedState } from '../../../services/model/task.ts'
-import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
-import { hasOldFiles, isDirty } from '../../../services/model/outdated.ts'
-import { TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
+import { activeConfig, isPaused, isUpdating } from '../../../services/release/update.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isRolloutHeld, releasedService } from '../../../services/release/rollout.ts'
+import { isJob } from '../../../services/service/service.ts'
+import { appliedAtMs, createdAtMs, observedState } from '../../../services/task/task.ts'
+import { CLOCK_TOLERANCE_MS } from '../../controller/past-times.ts'
+import { hasOldFiles, isDirty } from '../../../services/task/outdated.ts'
+import { TABLE_LIMIT_MS } from '../../../services/task/withdrawal.ts'
 import {
   type PlannedStop,
   type StopContext,
@@ -28,22 +28,17 @@ import {
   asSuspended,
 } from '../../gate/stop.ts'
 import { awaitsPredecessor } from '../../gate/predecessors.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import type { CapacityOutlook } from '../scheduler/room.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
+import type { CapacityOutlook } from '../../scheduler/room.ts'
 import type { ReconcileInput, ReconcilePlan, RestartCause } from './plan.ts'
 import { type NewTask, TaskBuilder } from './new-task.ts'
 import { onLostNode } from './task-node.ts'
 import type { SlotKey, TaskSlot } from './slots.ts'
 import { hasMovedPort } from '../../../services/routes/moving.ts'
-import {
-  storedWaitText,
-  type WaitFacts,
-  waitOf,
-  waitToStore,
-} from '../../../services/model/wait.ts'
+import { storedWaitText, type WaitFacts, waitOf, waitToStore } from '../../../services/wait/wait.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { awaitGroup } from './group-check.ts'
-import { servesErrors } from '../../../services/model/working-revision.ts'
+import { servesErrors } from '../../../services/release/working-revision.ts'
 
 type SlotAddress = Pick<Task, 'slot' | 'nodeId'>
 

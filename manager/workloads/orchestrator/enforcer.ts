@@ -6,12 +6,12 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { hasExclusiveVolume } from '../../../services/model/fencing.ts'
-import { isStandalone, holdsResources } from '../../../services/model/task.ts'
+import { hasExclusiveVolume } from '../../../services/data/fencing.ts'
+import { isStandalone, holdsResources } from '../../../services/task/task.ts'
 import type { Clock } from '../../../runtime/clock.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
-import type { WriteWork } from '../../loops/writer.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
+import type { WriteWork } from '../../controller/writer.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
 import { stopTogether } from '../../gate/stop.ts'

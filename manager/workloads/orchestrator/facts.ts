@@ -1,19 +1,18 @@
 // Reads what the rest of the cluster means for one service, so that reconcile() needs no store.
 import type { LogDriver, Node, Service, Task, Wait } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
-import { migrationNames } from '../../../services/model/migrations.ts'
-import { isLostNode } from '../../../services/model/node.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isFailure } from '../../../services/model/restart.ts'
-import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
-import { isDesired, isRunnable } from '../../../services/model/task.ts'
-import { isRollback } from '../../../services/model/update.ts'
-import { retainedSpecs } from '../../../services/model/working-revision.ts'
+import { serviceVolumes } from '../../../services/data/selections.ts'
+import { migrationNames } from '../../../services/release/migrations.ts'
+import { isLostNode } from '../../../services/node/node.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { isFailure } from '../../../services/task/restart.ts'
+import { writtenVolumes } from '../../../services/task/shutdown.ts'
+import { isDesired, isRunnable } from '../../../services/task/task.ts'
+import { isRollback } from '../../../services/release/update.ts'
+import { retainedSpecs } from '../../../services/release/working-revision.ts'
 import { generatesFiles } from '../../data/generated-files.ts'
 import { missingDataNotes } from '../../data/marks/notes.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { isHeldForRollback } from '../../data/volumes/home.ts'
-import { literalVolumes } from '../../data/volumes/mounted.ts'
 import { dependentWait } from '../../gate/dependents.ts'
 import { groupsOfTasks } from '../../gate/group.ts'
 import { awaitedPredecessors, lastHeldVersions } from '../../gate/predecessors.ts'
@@ -35,7 +34,6 @@ import { jointStopWaits } from '../joint-stop/wait.ts'
 export interface ClusterFacts {
   readonly nodes: ReadonlyMap<string, Node>
   readonly defaultLogDriver: LogDriver | null
-  readonly mayAwaitPorts: boolean
   readonly unfitIds: ReadonlySet<string>
   readonly findStaleSender: (task: Task) => Node | undefined
   /** Returns the names of the services whose completion another service waits for. */
@@ -81,7 +79,6 @@ export function clusterFacts(tx: ReadTx, unfitIds: ReadonlySet<string>): Cluster
   return {
     nodes: nodesById(tx),
     defaultLogDriver: cluster?.spec?.defaultLogDriver ?? null,
-    mayAwaitPorts: supports(cluster, 'listeners'),
     unfitIds,
     findStaleSender: staleSenderFinder(tx),
     heldVersions: () => (held ??= lastHeldVersions(tx.list('service'))),
@@ -105,7 +102,7 @@ export function serviceFacts(
     predecessors: awaitedPredecessors(tx, service),
     predecessorTasks: service.predecessors.flatMap(({ serviceId }) => tx.tasksOfService(serviceId)),
     lastHeldVersion: heldVersions().get(service.id) ?? 0,
-    awaitsFileRollback: literalVolumes(service.spec?.task?.container?.mounts ?? []).some(name =>
+    awaitsFileRollback: serviceVolumes(service.spec).some(name =>
       isHeldForRollback(tx.byName('volume', name)[0]),
     ),
     isFromFile: isDeployedFromFile(tx, service),

@@ -3,11 +3,11 @@
 // tasks, once those are prepared. The members of a group leave one at a time if they can.
 // @see docs/design/replacement.md#a-change-of-mode
 import { type Task, TaskState, type Wait, WaitReason } from '../../../proto/index.ts'
-import { crashesAfter, restartDelayMs } from '../../../services/model/crash.ts'
-import { changesByNode, modeConflict } from '../../../services/model/mode-change.ts'
-import { isFailure, mayRestart } from '../../../services/model/restart.ts'
-import { releasedService } from '../../../services/model/rollout.ts'
-import { isImageKnown } from '../../../services/model/standby.ts'
+import { crashesAfter, restartDelayMs } from '../../../services/task/crash.ts'
+import { changesByNode, modeConflict } from '../../../services/release/mode-change.ts'
+import { isFailure, mayRestart } from '../../../services/task/restart.ts'
+import { releasedService } from '../../../services/release/rollout.ts'
+import { isImageKnown } from '../../../services/task/standby.ts'
 import {
   appliedAtMs,
   hasCompleted,
@@ -19,8 +19,8 @@ import {
   isUnschedulable,
   observedState,
   taskLabel,
-} from '../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
+} from '../../../services/task/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/release/update.ts'
 import { isWrittenOff, unstoppableWait } from '../../gate/handover.ts'
 import type { PlanDraft } from './draft.ts'
 import type { ReconcileInput } from './plan.ts'
@@ -28,7 +28,7 @@ import { fitsOnlyInstead } from './slot/room.ts'
 import { isStopped, mayBeRunning } from './slots.ts'
 import { onDrainedNode, onLostNode } from './task-node.ts'
 import { migrationWait, isMigrating, reportWait } from './update/wait.ts'
-import { desiredReplicas, isBetweenRuns } from '../../../services/model/service.ts'
+import { desiredReplicas, isBetweenRuns } from '../../../services/service/service.ts'
 
 const RECHECK_MS = 1_000
 const LEAVES = { cause: 'scale', removes: true } as const

@@ -1,6 +1,6 @@
 // Applies the group check to the decisions of one plan.
 import type { Node, Task, Wait } from '../../../proto/index.ts'
-import { isWorkingMember } from '../../../services/model/group-members.ts'
+import { isWorkingMember } from '../../../services/group/members.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
 import type { ReconcileInput } from './plan.ts'
 

@@ -7,11 +7,11 @@ import {
   publishedTcpPorts,
   surveyedUdpSockets,
   listenLimitMs,
-} from '../../../services/model/listening.ts'
-import { isDesired, isJobTask, isSameSlot } from '../../../services/model/task.ts'
+} from '../../../services/task/listening.ts'
+import { isDesired, isJobTask, isSameSlot } from '../../../services/task/task.ts'
 import { mayFailAfter, openDeclaredPorts } from './port-wait.ts'
 import { isRunning } from './slots.ts'
-import { slotName } from '../../../services/model/working-revision.ts'
+import { slotName } from '../../../services/release/working-revision.ts'
 
 /** What the tasks of one service have reported, indexed once for all tasks that a plan creates. */
 export class SocketHistory {

@@ -1,7 +1,7 @@
 import { JobResult, type JobRun, type Task, TaskState } from '../../../proto/index.ts'
-import { hasCrashed } from '../../../services/model/crash.ts'
-import { mayRestart } from '../../../services/model/restart.ts'
-import { runDeadlineMs } from '../../../services/model/service.ts'
+import { hasCrashed } from '../../../services/task/crash.ts'
+import { mayRestart } from '../../../services/task/restart.ts'
+import { runDeadlineMs } from '../../../services/service/service.ts'
 import {
   hasCompleted,
   isIgnoredFailure,
@@ -10,10 +10,10 @@ import {
   isDesired,
   observedState,
   taskName,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 import { recordRunEnd } from '../schedules/runs.ts'
 import type { PlanDraft } from './draft.ts'
-import { stopDeadlineMs } from '../../../services/model/task-withdrawal.ts'
+import { stopDeadlineMs } from '../../../services/task/withdrawal.ts'
 import { isStopped, newest, type TaskSlot, wanted } from './slots.ts'
 import { errorExcerpt } from '../../../services/logs/crash-output.ts'
 

@@ -1,9 +1,9 @@
 // Decides which of a service's tasks keep and inherit anonymous volumes.
 
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { isRenewedSpec, keptVolumesOf, withRenewal } from '../../../services/model/kept-volumes.ts'
-import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { byAge, isActive, isSameSlot, observedState } from '../../../services/model/task.ts'
+import { isRenewedSpec, keptVolumesOf, withRenewal } from '../../../services/data/kept-volumes.ts'
+import { isRolloutHeld } from '../../../services/release/rollout.ts'
+import { byAge, isActive, isSameSlot, observedState } from '../../../services/task/task.ts'
 import { isDataGivenUp } from '../../data/slot-data.ts'
 import type { PlanDraft } from './draft.ts'
 import { onLostNode } from './task-node.ts'

@@ -1,11 +1,11 @@
 import { type Move, type Task, TaskState } from '../../../proto/index.ts'
-import { isMoving } from '../../../services/model/task-shutdown.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
+import { isMoving } from '../../../services/task/shutdown.ts'
+import { isDesired, observedState } from '../../../services/task/task.ts'
+import { acceptsTasks } from '../../../services/node/node.ts'
 import type { PlanDraft } from './draft.ts'
 import { onDrainedNode, onLostNode } from './task-node.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from './slots.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { exclusiveReason } from '../../../services/task/overlap.ts'
 
 /** How long a replacement task may wait to be scheduled on its target node. */
 export const PLACE_LIMIT_MS = 10_000

@@ -1,12 +1,12 @@
 import type { Service, Task, TaskSpec } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { taskRoutes } from '../../../services/routes/moving.ts'
-import { labelsForTask } from '../../../services/model/compose-project.ts'
-import { monitorMs } from '../../../services/model/monitor.ts'
+import { labelsForTask } from '../../../services/project/compose-project.ts'
+import { monitorMs } from '../../../services/release/monitor.ts'
 import { routePortsOf } from '../../../services/routes/servers.ts'
-import { withKeptVolumes } from '../../../services/model/inherited-volumes.ts'
+import { withKeptVolumes } from '../../../services/data/inherited-volumes.ts'
 import { SocketHistory } from './inherited-sockets.ts'
 import {
   portWaitOf,
@@ -17,8 +17,8 @@ import {
 } from './port-wait.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
-import { keepsJobOutput } from '../../../services/model/kept-volumes.ts'
-import { runsOnce } from '../../../services/model/migrations.ts'
+import { keepsJobOutput } from '../../../services/data/kept-volumes.ts'
+import { runsOnce } from '../../../services/release/migrations.ts'
 
 export interface NewTask {
   readonly slot: number
@@ -81,16 +81,13 @@ export class TaskBuilder {
       },
     }
     this.#precedent ??= { task: precedentOf(input.tasks) }
-    let portWait = input.mayAwaitPorts ? portWaitOf(blank, service, this.#precedent.task) : null
-    if (input.mayAwaitPorts && !this.#precedent.task)
-      portWait ??= takeoverWait(blank, service, input.predecessorTasks)
+    let portWait = portWaitOf(blank, service, this.#precedent.task)
+    if (!this.#precedent.task) portWait ??= takeoverWait(blank, service, input.predecessorTasks)
     if (portWait && input.sidecars.length)
       portWait = sidecarWait(portWait, blank, this.#precedent.task, input.sidecars)
     this.#sockets ??= new SocketHistory(input.tasks)
-    if (input.mayAwaitPorts)
-      portWait = this.#sockets.extend(portWait, blank, service, input.sidecars)
-    if (input.mayAwaitPorts && input.sidecars.length === 0)
-      portWait ??= untriedPortsWait(blank, this.#precedent.task)
+    portWait = this.#sockets.extend(portWait, blank, service, input.sidecars)
+    if (input.sidecars.length === 0) portWait ??= untriedPortsWait(blank, this.#precedent.task)
     return withLastNode(
       withKeptVolumes(portWait ? { ...blank, portWait } : blank, service),
       input.tasks,

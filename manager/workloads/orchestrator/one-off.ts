@@ -1,9 +1,9 @@
 // Runs the job of a one-off command. The job gets one task, which is never replaced.
 // @see docs/design/jobs.md#one-off-commands
 import { JobResult, type OneOff, type Task, TaskState } from '../../../proto/index.ts'
-import { isEngineDown } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { createdAtMs, isDesired, observedState } from '../../../services/model/task.ts'
+import { isEngineDown } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { createdAtMs, isDesired, observedState } from '../../../services/task/task.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
 import { recordRunEnd } from '../schedules/runs.ts'
 import type { PlanDraft } from './draft.ts'

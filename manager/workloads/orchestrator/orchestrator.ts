@@ -3,25 +3,25 @@ import { newId } from '../../../runtime/random.ts'
 import type { Addresses } from '../../allocator/addresses.ts'
 import { findPortConflict } from '../../allocator/ports.ts'
 import { allocateOnCreate } from '../../allocator/tasks.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { Placer } from '../scheduler/inline-placer.ts'
-import { type CapacityOutlook, capacityOutlook } from '../scheduler/room.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
+import type { Placer } from '../../scheduler/inline-placer.ts'
+import { type CapacityOutlook, capacityOutlook } from '../../scheduler/room.ts'
 import { BATCH_CHANGES, type TransactionSize } from '../../state/store/batch.ts'
 import type { Tx } from '../../state/store/types.ts'
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
 import { type ClusterFacts, clusterFacts, serviceFacts, taskFacts } from './facts.ts'
 import type { PlanChecks, ReconcilePlan } from './plan.ts'
 import { createdOrder } from '../../state/task-order.ts'
-import type { TrafficSource } from '../../../services/model/task-withdrawal.ts'
+import type { TrafficSource } from '../../../services/task/withdrawal.ts'
 import { reconcile } from './reconcile.ts'
 import { NO_CHANGES, isSettled } from './settled.ts'
-import { isRunnable } from '../../../services/model/task.ts'
-import { isUpdating } from '../../../services/model/update.ts'
-import { saveService } from '../revisions/history.ts'
-import { findRollbackConflict } from '../../nodes/routes/changes.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { isRunnable } from '../../../services/task/task.ts'
+import { isUpdating } from '../../../services/release/update.ts'
+import { saveService } from '../../revisions/history.ts'
+import { findRollbackConflict } from '../../routes/changes.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { groupObstacle, requireMembers } from '../../gate/group.ts'
 import { recordIgnoredReports } from '../../state/kept-volumes.ts'
 import { restoreFilesOf } from '../rollout/returning-files.ts'
@@ -204,9 +204,7 @@ function planChecks(
     isServed: task => tables.isServed(task),
     roomFor: (task, predecessors) => {
       const key = [task, ...predecessors].map(each => each.id).join()
-      const known = rooms.get(key) ?? capacityOutlook(task, predecessors, tx)
-      rooms.set(key, known)
-      return known
+      return rooms.getOrInsertComputed(key, () => capacityOutlook(task, predecessors, tx))
     },
     portConflict: spec =>
       findPortConflict(tx, spec, service.id) ?? findRollbackConflict(tx, service, spec),

@@ -1,6 +1,6 @@
 // The input and the result of one reconciliation.
 import type { LogDriver, Node, Service, ServiceSpec, Task, Wait } from '../../../proto/index.ts'
-import type { CapacityOutlook } from '../scheduler/room.ts'
+import type { CapacityOutlook } from '../../scheduler/room.ts'
 import type { GroupCheckOptions } from '../../gate/group.ts'
 import type { AwaitedPredecessor } from '../../gate/predecessors.ts'
 
@@ -18,8 +18,6 @@ export interface ReconcileInput extends ServiceFacts, TaskFacts, PlanChecks {
   readonly ledForMs: number
   /** The cluster's default log driver, for tasks whose service does not specify one. */
   readonly defaultLogDriver: LogDriver | null
-  /** Whether new tasks may stay STARTING until they listen. */
-  readonly mayAwaitPorts: boolean
   /** The tasks of the services that join this one. */
   readonly sidecars: readonly Task[]
   /** The tasks whose node no longer satisfies their constraints or reservations. See unfit.ts. */

@@ -15,10 +15,10 @@ import {
   publishedTcpPorts,
   routedPorts,
   UNTRIED_PORTS_MS,
-} from '../../../services/model/listening.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
-import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/model/task.ts'
-import { mayFailRevision } from '../../../services/model/working-revision.ts'
+} from '../../../services/task/listening.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
+import { isDesired, isJobTask, isSameSlot, observedState } from '../../../services/task/task.ts'
+import { mayFailRevision } from '../../../services/release/working-revision.ts'
 
 /** How long a task waits for a routed port if no earlier task has listened. */
 const FIRST_LIMIT_MS = 30_000

@@ -5,21 +5,21 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { isFailure } from '../../../services/model/restart.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { hasCompleted, byAge, isDesired, observedState } from '../../../services/model/task.ts'
-import { isPausedManually, isUpdating } from '../../../services/model/update.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
+import { isFailure } from '../../../services/task/restart.ts'
+import { isJob } from '../../../services/service/service.ts'
+import { hasCompleted, byAge, isDesired, observedState } from '../../../services/task/task.ts'
+import { isPausedManually, isUpdating } from '../../../services/release/update.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
 import type { TransactionSize } from '../../state/store/batch.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
 import { stopTask } from '../../gate/stop.ts'
-import { isLostNode } from '../../../services/model/node.ts'
+import { isLostNode } from '../../../services/node/node.ts'
 import { isStopped } from './slots.ts'
-import { awaitsNode, lastStopped, needsCapacity } from '../scheduler/priority/place.ts'
+import { awaitsNode, lastStopped, needsCapacity } from '../../scheduler/priority/place.ts'
 
 /**
  * The tasks of one service to clean up. Tasks in `remove` are given the desired state REMOVE, and

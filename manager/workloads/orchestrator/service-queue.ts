@@ -1,10 +1,35 @@
 import type { ReadTx, StoreChange } from '../../state/store/types.ts'
-import type { Task } from '../../../proto/index.ts'
-import { isReady } from '../../../services/model/node.ts'
+import type { Service, Task } from '../../../proto/index.ts'
+import { isReady } from '../../../services/node/node.ts'
 import { UnfitTasks } from './unfit.ts'
-import { isGlobal } from '../../../services/model/service.ts'
-import { JoiningServices } from './joining-services.ts'
-import { priorityOf } from '../../../services/model/priority.ts'
+import { isGlobal } from '../../../services/service/service.ts'
+import { priorityOf } from '../../../services/service/priority.ts'
+import { SetMap } from '../../../runtime/collections.ts'
+import { joinedService } from '../../../services/service/joined.ts'
+
+/**
+ * An index that maps a service's name to the IDs of the services whose containers join that
+ * service's namespaces.
+ */
+class JoiningServices {
+  readonly #byName = new SetMap<string>()
+  readonly #names = new Map<string, string>()
+
+  put(id: string, service: Service | undefined): void {
+    const before = this.#names.get(id)
+    const name = joinedService(service?.spec?.task?.container)
+    if (name === before) return
+    if (before !== undefined) this.#byName.remove(before, id)
+    this.#names.delete(id)
+    if (name === undefined) return
+    this.#names.set(id, name)
+    this.#byName.add(name, id)
+  }
+
+  of(name: string): Iterable<string> {
+    return this.#byName.get(name) ?? []
+  }
+}
 
 /** Tracks which services the orchestrator has to reconcile, and when. */
 export class ServiceQueue {

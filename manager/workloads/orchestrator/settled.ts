@@ -1,10 +1,10 @@
 import { type Node, NodeState, type Task, TaskState } from '../../../proto/index.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
-import { isUpdating } from '../../../services/model/update.ts'
+import { isDesired, observedState } from '../../../services/task/task.ts'
+import { isUpdating } from '../../../services/release/update.ts'
 import type { ReconcilePlan, ReconcileInput } from './plan.ts'
 import { isStopped } from './slots.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
-import { isDrainedFor } from '../../../services/model/node.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
+import { isDrainedFor } from '../../../services/node/node.ts'
 import { hasMovedPort } from '../../../services/routes/moving.ts'
 
 /** The empty plan, used for a service that needs no changes. */

@@ -1,5 +1,5 @@
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { byAge, holdsResources, isDesired, observedState } from '../../../services/model/task.ts'
+import { byAge, holdsResources, isDesired, observedState } from '../../../services/task/task.ts'
 
 /** The tasks of one slot, or of one node for a global service. Tasks are ordered oldest first. */
 export interface TaskSlot {
@@ -23,8 +23,7 @@ export function slotsOf(
   const groups = new Map<string | number, { tasks: Task[]; leaving: Task[] }>()
   for (const task of draft.tasks) {
     const key = global ? task.nodeId : task.slot
-    const group = groups.get(key) ?? { tasks: [], leaving: [] }
-    groups.set(key, group)
+    const group = groups.getOrInsertComputed(key, () => ({ tasks: [], leaving: [] }))
     if (task.desiredState < TaskState.REMOVE) group.tasks.push(task)
     else if (!isStopped(task)) group.leaving.push(task)
   }

@@ -1,7 +1,7 @@
 // Stops a sole replica for its `pre_start` steps, and keeps its slot empty while they run.
 // @see docs/design/rollout.md#steps-of-a-sole-replica
 import { type Task, type Wait, WaitReason } from '../../../proto/index.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { unstoppableWait } from '../../gate/handover.ts'
 import type { PlanDraft } from './draft.ts'
 import { slotsOf, type TaskSlot, wanted } from './slots.ts'

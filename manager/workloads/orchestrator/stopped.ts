@@ -2,11 +2,11 @@
 // last task, so it starts again with the same number, node-bound data and log history.
 // @see docs/design/stacks.md#stop-start-and-restart
 import { type Node, RolloutStage, type Service, WaitReason } from '../../../proto/index.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { isGlobal } from '../../../services/model/service.ts'
-import { drainWaitMs } from '../../../services/model/task-shutdown.ts'
-import { isActive, isRunnable, isVacating } from '../../../services/model/task.ts'
-import { CLOCK_TOLERANCE_MS } from '../../loops/past-times.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
+import { isGlobal } from '../../../services/service/service.ts'
+import { drainWaitMs } from '../../../services/task/shutdown.ts'
+import { isActive, isRunnable, isVacating } from '../../../services/task/task.ts'
+import { CLOCK_TOLERANCE_MS } from '../../controller/past-times.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { unmetCondition } from '../rollout/dependencies.ts'
@@ -14,7 +14,7 @@ import type { PlanDraft } from './draft.ts'
 import { newest, slotsOf } from './slots.ts'
 import { unreportedTask } from './update/wait.ts'
 import { dependentsAmong } from '../../gate/dependents.ts'
-import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
+import { ORDER_LIMIT_MS } from '../../../services/stack/order.ts'
 
 const RECHECK_MS = 250
 

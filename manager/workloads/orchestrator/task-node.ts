@@ -1,7 +1,7 @@
 // What the state of a task's node means for the task.
 import { type Node, NodeState, type Task, TaskState } from '../../../proto/index.ts'
-import { isDrainedFor, isLostNode } from '../../../services/model/node.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { isDrainedFor, isLostNode } from '../../../services/node/node.ts'
+import { observedState } from '../../../services/task/task.ts'
 
 interface Nodes {
   node(id: string): Node | undefined

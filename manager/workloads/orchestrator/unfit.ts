@@ -6,10 +6,10 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
-import { releasedService } from '../../../services/model/rollout.ts'
-import { meetsOwnConstraints } from '../../../services/model/task-constraints.ts'
-import { byAge, holdsResources, isDesired, ownerId } from '../../../services/model/task.ts'
+import { acceptsTasks } from '../../../services/node/node.ts'
+import { releasedService } from '../../../services/release/rollout.ts'
+import { meetsOwnConstraints } from '../../../services/task/constraints.ts'
+import { byAge, holdsResources, isDesired, ownerId } from '../../../services/task/task.ts'
 import { boundPortProblem } from '../../../services/net/reserved-ports.ts'
 import { heldBy } from '../../../services/resource/demand.ts'
 import { fits, NO_RESOURCES, subtractResources } from '../../../services/resource/resource.ts'

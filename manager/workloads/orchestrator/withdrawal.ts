@@ -1,23 +1,23 @@
-import type { Node, Task } from '../../../proto/index.ts'
-import { isStopHeld } from '../../../services/model/task-shutdown.ts'
+import type { Task } from '../../../proto/index.ts'
+import { isStopHeld } from '../../../services/task/shutdown.ts'
 import { isStopped } from './slots.ts'
-import type { LoopDeps, LeaderLoop } from '../../loops/loop.ts'
-import type { LoopWriter, WriteWork } from '../../loops/writer.ts'
+import type { LoopDeps, LeaderLoop } from '../../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
 import type { StoreChange, Tx } from '../../state/store/types.ts'
 import {
   ackDeadlineMs,
   completeWithdrawal,
   lostDrainEndMs,
-} from '../../../services/model/task-withdrawal.ts'
-import { isLostNode, runsEarlierRelease } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
-import { isDesired, isJobTask, isServing } from '../../../services/model/task.ts'
+} from '../../../services/task/withdrawal.ts'
+import { isLostNode } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
+import { isDesired, isJobTask, isServing } from '../../../services/task/task.ts'
 import { type StaleSenderFinder, staleSenderFinder } from '../../nodes/dispatcher/stale-hosts.ts'
 import type { EndpointTableAcks } from './orchestrator.ts'
-import { wasStoppedFirst } from '../../../services/model/stop-cause.ts'
+import { wasStoppedFirst } from '../../../services/task/stop-cause.ts'
 
 const DEBOUNCE_MS = 2
 const RECHECK_MS = 2_000
@@ -123,14 +123,8 @@ function release(
       tx.update('task', { ...task, leaving: { ...task.leaving, unacknowledged } })
     return { dueMs: nowMs + RECHECK_MS }
   }
-  tx.update('task', withSafeDrainWait(after, tx.list('node')))
+  tx.update('task', after)
   return { released: after }
-}
-
-/** An earlier agent acknowledges a withdrawal even if its clients have cached the task's address. */
-export function withSafeDrainWait(task: Task, nodes: readonly Node[]): Task {
-  if (!task.leaving?.endsWhenIdle || !nodes.some(runsEarlierRelease)) return task
-  return { ...task, leaving: { ...task.leaving, endsWhenIdle: false } }
 }
 
 /**

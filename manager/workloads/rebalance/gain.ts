@@ -3,13 +3,13 @@ import type { Node, Service, Task } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import { labelValue } from '../../../services/constraint/match.ts'
 import { parseLabelDescriptor } from '../../../services/constraint/parse.ts'
-import { isMoving } from '../../../services/model/task-shutdown.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { isActive } from '../../../services/model/task.ts'
+import { isMoving } from '../../../services/task/shutdown.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { isActive } from '../../../services/task/task.ts'
 import { demandOf } from '../../../services/resource/demand.ts'
 import type { Amount } from '../../state/store/load-reports.ts'
-import { type Estimates, NOTHING } from '../scheduler/estimates.ts'
-import { fullness, TASK_CPUS, TASK_MEMORY } from '../scheduler/fullness.ts'
+import { type Estimates, NOTHING } from '../../scheduler/estimates.ts'
+import { fullness, TASK_CPUS, TASK_MEMORY } from '../../scheduler/fullness.ts'
 
 /**
  * A task is only moved if the service's task counts in two placement groups (such as zones) or on
@@ -155,8 +155,7 @@ export class NodeLoads {
     const service = this.#byId.get(task.serviceId)
     const node = this.#nodes.get(nodeId)
     if (!service || !node) return
-    const counts = this.#services.get(service.id) ?? new Map<string, number>()
-    this.#services.set(service.id, counts)
+    const counts = this.#services.getOrInsertComputed(service.id, () => new Map())
     for (const { key } of levelsOf(service, node)) counts.set(key, (counts.get(key) ?? 0) + count)
   }
 }

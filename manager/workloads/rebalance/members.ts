@@ -1,17 +1,17 @@
 // Spreads the members of groups over the nodes again by moving their volumes, as after each node
 // has been drained in turn.
 import type { PlannedMove, Service, StayingTask, Task, Volume } from '../../../proto/index.ts'
-import { groupsOf, type MemberGroup } from '../../../services/model/group.ts'
-import { nameOf, nodeName, nodeNameOf } from '../../../services/model/object-names.ts'
-import { isActive, isServing, taskName } from '../../../services/model/task.ts'
-import { dataVolumeNames } from '../../data/volumes/mounted.ts'
+import { dataVolumeNames } from '../../../services/data/selections.ts'
+import { groupsOf, type MemberGroup } from '../../../services/group/group.ts'
+import { nameOf, nodeName, nodeNameOf } from '../../../services/kinds/object-names.ts'
+import { isActive, isServing, taskName } from '../../../services/task/task.ts'
 import { volumesToMove } from '../../data/volumes/move/members.ts'
 import { moveObstacle } from '../../data/volumes/move/request.ts'
 import { tasksUsingAny } from '../../data/volumes/users.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import type { DrainAccess } from '../drain/dry-run.ts'
 import { permissionObstacle } from '../drain/volumes.ts'
-import type { DestinationPlanner } from '../scheduler/data-groups/destination.ts'
+import type { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
 
 /** How long a member whose move has failed is left alone, so that a rebalance ends. */
 const FAILED_MS = 600_000

@@ -10,12 +10,12 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
-import { observedState, taskName } from '../../../services/model/task.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
-import { acceptsTasks } from '../../../services/model/node.ts'
-import { isSpread, isMoveSource, immovableReason } from '../../../services/model/rebalance.ts'
-import type { Estimates } from '../scheduler/estimates.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
+import { observedState, taskName } from '../../../services/task/task.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
+import { acceptsTasks } from '../../../services/node/node.ts'
+import { isSpread, isMoveSource, immovableReason } from '../../../services/service/rebalance.ts'
+import type { Estimates } from '../../scheduler/estimates.ts'
 import { NodeLoads, type MoveGain, gainOf, isBetter } from './gain.ts'
 
 /** Maximum number of target nodes to consider for a task. */

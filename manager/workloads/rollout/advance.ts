@@ -1,4 +1,5 @@
 import {
+  type Dependency,
   type Rollout,
   RolloutCode,
   type RolloutReason,
@@ -12,13 +13,13 @@ import {
   isRolloutInProgress,
   releasedService,
   WAIT_LIMIT_MS,
-} from '../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { reasonOf } from '../../../services/model/rollout-text.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
-import { hasCompleted, isRunnable, observedState } from '../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
+} from '../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
+import { reasonOf } from '../../../services/release/rollout-text.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
+import { hasCompleted, isRunnable, observedState } from '../../../services/task/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/release/update.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
 import { evaluateCanary } from './canary.ts'
 import {
   failedDependencies,
@@ -35,15 +36,15 @@ import {
   hasUnfinishedTask,
   taskExpectedUntilMs,
 } from './hook.ts'
-import { revertTarget } from '../../../services/model/revert-target.ts'
+import { revertTarget } from '../../../services/release/revert-target.ts'
 import { type RolloutStep, transition } from './machine.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
-import { migrationJobOf } from '../../../services/model/migrations.ts'
+import { migrationJobOf } from '../../../services/release/migrations.ts'
 import { type HookMode, hooksOf, type PhaseHook, phaseJob } from './steps.ts'
 import { awaitsStopForSteps, runsNewImage, withChangedData } from './step-data.ts'
-import { isEngineUp } from '../../../services/model/node.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { stepsOf } from '../../../services/model/pre-start.ts'
+import { isEngineUp } from '../../../services/node/node.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { stepsOf } from '../../../services/release/pre-start.ts'
 
 export interface RolloutChanges {
   /** Undefined if the service is unchanged. */
@@ -123,13 +124,14 @@ function checkPhase(input: RolloutInput, rollout: Rollout): Checked {
 function checkDependencies(input: RolloutInput, rollout: Rollout): RolloutStep {
   const { service, find, holdsUp, nodes, nowMs } = input
   const { dependsOn = [], waitLimitMs = 0 } = service.spec?.rollout ?? {}
-  const awaited = dependsOn.filter(each => {
+  const startsCopy = rollout.restart && rollout.number === 1 && !service.previousSpec
+  const awaited = (startsCopy ? withIndirect(dependsOn, find) : dependsOn).filter(each => {
     const found = find(each.service)
     return !(found && holdsUp?.(found))
   })
   // A restart is often an attempt at repair, so it waits only for dependencies that restart too.
   const unmet = awaited
-    .filter(each => !rollout.restart || isRestarting(find(each.service), nodes))
+    .filter(each => !rollout.restart || startsCopy || isRestarting(find(each.service), nodes))
     .flatMap(each => unmetCondition(each, find(each.service), nodes) ?? [])
   if (unmet.length === 0) unmet.push(...failedDependencies(awaited, find, rollout.startedAtMs))
   if (unmet.length === 0) {
@@ -160,6 +162,18 @@ function checkDependencies(input: RolloutInput, rollout: Rollout): RolloutStep {
     kind: 'fail',
     reason: { ...reason, code: RolloutCode.DEPENDENCIES_TIMED_OUT, durationMs },
   }
+}
+
+/** A migration that a sealed copy does not repeat has not waited for its own dependencies. */
+function withIndirect(
+  direct: readonly Dependency[],
+  find: RolloutInput['find'],
+): readonly Dependency[] {
+  const all = new Map(direct.map(each => [`${each.service} ${each.condition}`, each]))
+  for (const { service } of all.values())
+    for (const each of find(service)?.service.spec?.rollout?.dependsOn ?? [])
+      all.getOrInsert(`${each.service} ${each.condition}`, each)
+  return [...all.values()]
 }
 
 function lastStartMs(service: Service): number {
@@ -269,10 +283,6 @@ function aboutHook(reason: RolloutReason, { step }: PhaseHook, index: number): R
 
 /** Waits for the rolling update to finish. Failures are handled by the update's failure action. */
 function checkUpdate({ service, tasks, nodes }: RolloutInput, rollout: Rollout): RolloutStep {
-  // A rollout and a rollback can only be in progress at the same time if an earlier release left
-  // the service in that state.
-  if (isRollback(service))
-    return { kind: 'fail', reason: rollout.updateReason ?? reasonOf(RolloutCode.REASON_TEXT) }
   // A scheduled job has no tasks to replace, and its runs are not part of the rollout.
   if (service.spec?.schedule) return PASS
   if (rollout.stage === RolloutStage.STAGE_UPDATING) return { kind: 'wait' }

@@ -1,12 +1,12 @@
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { hasPhases, isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { isPaused, isPausedManually } from '../../../services/model/update.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { hasPhases, isRolloutHeld, releasedService } from '../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
+import { isPaused, isPausedManually } from '../../../services/release/update.ts'
 import { transition } from './machine.ts'
-import { activeAutoscale } from '../../../services/model/service.ts'
-import { hasSameTasks } from '../../../services/model/same-tasks.ts'
+import { activeAutoscale } from '../../../services/service/service.ts'
+import { hasSameTasks } from '../../../services/release/same-tasks.ts'
 
 /**
  * Returns the service with a newly accepted spec and the resulting rollout state. A spec that

@@ -1,5 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import {
+  type CanaryCounts,
   NodeState,
   type Rollout,
   RolloutCode,
@@ -9,13 +10,16 @@ import {
   type Task,
   v1,
 } from '../../../proto/index.ts'
-import { hasCrashed, isShortageVictim } from '../../../services/model/crash.ts'
-import { reasonOf } from '../../../services/model/rollout-text.ts'
-import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/model/rollout.ts'
-import { changesMode, desiredReplicas } from '../../../services/model/service.ts'
-import { isDesired, isRunningAsDesired, taskName } from '../../../services/model/task.ts'
-import { hasHigherFailureRate } from './connections.ts'
-import { countsToStore, hasMoreServerErrors } from './responses.ts'
+import { hasCrashed, isShortageVictim } from '../../../services/task/crash.ts'
+import { failureText } from '../../../services/release/failure-text.ts'
+import { reasonOf } from '../../../services/release/rollout-text.ts'
+import { BAKE_MS, isCanarySlot, WAIT_LIMIT_MS } from '../../../services/release/rollout.ts'
+import { changesMode, desiredReplicas } from '../../../services/service/service.ts'
+import { isDesired, isRunningAsDesired, taskName } from '../../../services/task/task.ts'
+import type { ReleaseCause } from '../../../services/release/cause.ts'
+import { judge } from '../../../services/release/judge.ts'
+import { RELEASE_POLICIES } from '../../../services/release/policies.ts'
+import { countsToStore } from './responses.ts'
 import type { RolloutStep } from './machine.ts'
 import type { RolloutInput } from './input.ts'
 
@@ -49,21 +53,24 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   const counts = make(v1.CanaryCounts, { tasks: canarySlots, others, ...connections, responses })
   const because = (code: RolloutCode, fields?: Partial<RolloutReason>): RolloutReason =>
     reasonOf(code, { canary: counts, ...fields })
-  const failed = own.filter(task => hasCrashed(task) && !isShortageVictim(task))
-  const [first] = failed
-  if (first) {
-    const fields = { count: failed.length, name: taskName(first), detail: canaryFailureText(first) }
-    const reason = because(RolloutCode.CANARY_TASK_FAILED, fields)
-    return { kind: 'fail', reason, logLines: first.status?.container?.lastLogLines }
-  }
-  if (!config.manual && responses && hasMoreServerErrors(responses))
-    return { kind: 'fail', reason: because(RolloutCode.CANARY_SERVER_ERRORS) }
   const runs = (task: Task): boolean =>
     isRunningAsDesired(task) && input.nodes.get(task.nodeId)?.status?.state !== NodeState.DOWN
   const missing = canarySlots - new Set(own.filter(runs).map(task => task.slot)).size
   const runningAtMs = rollout.runningAtMs || (missing === 0 ? nowMs : 0)
   const bakeMs = bakeTimeMs(service)
   const bakedAtMs = runningAtMs === 0 ? Infinity : runningAtMs + bakeMs
+  const isComparable = !config.manual && missing === 0 && nowMs >= bakedAtMs
+  const cause = judge(
+    {
+      // Any crash fails a canary, so the crashes need no grouping by slot.
+      slots: own.filter(hasCrashed).map(task => ({ crashes: [task] })),
+      isExcused: isShortageVictim,
+      responses: config.manual ? undefined : (responses ?? undefined),
+      connections: isComparable ? connections : undefined,
+    },
+    RELEASE_POLICIES.canary,
+  )
+  if (cause) return failedCanary(cause, counts)
   const wait = (reason: RolloutReason, untilMs: number): RolloutStep => ({
     kind: 'wait',
     reason: { ...reason, canary: { ...counts, responses: countsToStore(stored, responses) } },
@@ -78,9 +85,7 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
         because(RolloutCode.CANARY_BAKING, { ...baking, deadlineMs: bakedAtMs }),
         Math.max(bakedAtMs, nowMs + COUNTING_MS),
       )
-    return hasHigherFailureRate(connections)
-      ? { kind: 'fail', reason: because(RolloutCode.CANARY_RESET_CONNECTIONS) }
-      : { kind: 'pass', reason: because(RolloutCode.CANARY_PASSED, baking) }
+    return { kind: 'pass', reason: because(RolloutCode.CANARY_PASSED, baking) }
   }
   const durationMs = waitLimitMs || WAIT_LIMIT_MS
   const endsAtMs = (runningAtMs === 0 ? rollout.sinceMs : bakedAtMs) + durationMs
@@ -91,6 +96,22 @@ export function evaluateCanary(input: RolloutInput, rollout: Rollout): RolloutSt
   if (nowMs < endsAtMs)
     return wait(because(RolloutCode.CANARY_STARTING, { ...fields, ...limit }), endsAtMs)
   return { kind: 'fail', reason: because(RolloutCode.CANARY_TIMED_OUT, { ...fields, durationMs }) }
+}
+
+/** A canary's failure is stored as a code with its counts, from which reasonText() is derived. */
+function failedCanary(cause: ReleaseCause, canary: CanaryCounts): RolloutStep {
+  if (cause.kind === 'serverErrors')
+    return { kind: 'fail', reason: reasonOf(RolloutCode.CANARY_SERVER_ERRORS, { canary }) }
+  if (cause.kind !== 'crashes')
+    return { kind: 'fail', reason: reasonOf(RolloutCode.CANARY_RESET_CONNECTIONS, { canary }) }
+  const [first = cause.task] = cause.tasks
+  const reason = reasonOf(RolloutCode.CANARY_TASK_FAILED, {
+    canary,
+    count: cause.tasks.length,
+    name: taskName(first),
+    detail: failureText(first, first.status?.error),
+  })
+  return { kind: 'fail', reason, logLines: first.status?.container?.lastLogLines }
 }
 
 /** Whether the canary has run for its bake time, so that its connections can be compared. */
@@ -104,12 +125,4 @@ export function isBaked(service: Service, nowMs: number): boolean {
 function bakeTimeMs({ spec }: Service): number {
   const { canary } = spec?.rollout ?? {}
   return canary?.manual ? Infinity : canary?.bakeMs || BAKE_MS
-}
-
-function canaryFailureText({ status }: Task): string {
-  const { container, error } = status ?? {}
-  if (container?.oomKilled) return 'ran out of memory'
-  if (container?.health === 'unhealthy') return 'is unhealthy'
-  if (container?.exitCode) return `exited with code ${container.exitCode}`
-  return error || 'ended'
 }

@@ -1,5 +1,4 @@
 import {
-  type CanaryCounts,
   type Service,
   type Task,
   TaskState,
@@ -8,16 +7,10 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { isCanarySlot } from '../../../services/model/rollout.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { isCanarySlot } from '../../../services/release/rollout.ts'
+import { observedState } from '../../../services/task/task.ts'
+import type { ConnectionComparison } from '../../../services/release/traffic.ts'
 
-/** The accepted and reset TCP connections of the canary tasks, and those of the other tasks. */
-export type ConnectionComparison = Omit<CanaryCounts, 'tasks' | 'others' | 'responses'>
-
-/** Fewer connection resets than this are treated as noise. */
-const RESETS_MIN = 10
-/** A canary fails if its reset rate exceeds twice that of the other tasks by this margin. */
-const MARGIN = 0.05
 /** How many of the old tasks are queried. A larger sample would not change the measured rate. */
 const OTHERS_MAX = 50
 
@@ -54,15 +47,4 @@ export async function compareConnections(
     othersAccepted: sum(false, 'accepted'),
     othersReset: sum(false, 'reset'),
   }
-}
-
-/** Whether the canary refuses or resets a much larger share of connections than the old tasks. */
-export function hasHigherFailureRate({
-  accepted,
-  reset,
-  othersAccepted,
-  othersReset,
-}: ConnectionComparison): boolean {
-  if (reset < RESETS_MIN || othersAccepted + othersReset === 0) return false
-  return reset / (accepted + reset) > (2 * othersReset) / (othersAccepted + othersReset) + MARGIN
 }

@@ -8,20 +8,20 @@ import {
   TaskState,
   type UnmetDependency,
 } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { desiredReplicas } from '../../../services/model/service.ts'
-import { lastHolder } from '../../../services/model/restart.ts'
-import { hasCompleted, isDesired, isRunnable, observedState } from '../../../services/model/task.ts'
-import { isRollback, isUpdating } from '../../../services/model/update.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isRolloutHeld } from '../../../services/release/rollout.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
+import { lastHolder } from '../../../services/task/restart.ts'
+import { hasCompleted, isDesired, isRunnable, observedState } from '../../../services/task/task.ts'
+import { isRollback, isUpdating } from '../../../services/release/update.ts'
 import {
   hasFailedRevision,
   hasFallenBack,
   slotName,
-} from '../../../services/model/working-revision.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
+} from '../../../services/release/working-revision.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
 import type { RolloutInput, ServiceTasks } from './input.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
 
 const NOT_PROBED = "the engine's health check has not passed yet"
 

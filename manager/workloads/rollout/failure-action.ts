@@ -1,9 +1,9 @@
 import { type Service, type UpdateConfig, UpdateFailureAction } from '../../../proto/index.ts'
-import { hasKeptVolumes } from '../../../services/model/kept-volumes.ts'
-import { hasSameImage } from '../../../services/model/same-tasks.ts'
-import { changesMode, isJob } from '../../../services/model/service.ts'
-import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
-import { isRollback } from '../../../services/model/update.ts'
+import { hasKeptVolumes } from '../../../services/data/kept-volumes.ts'
+import { hasSameImage } from '../../../services/release/same-tasks.ts'
+import { changesMode, isJob } from '../../../services/service/service.ts'
+import { writtenVolumes } from '../../../services/task/shutdown.ts'
+import { isRollback } from '../../../services/release/update.ts'
 
 /** Whether a failed update is rolled back. Otherwise it pauses, and its failed slots fall back. */
 export function rollsBackOnFailure(service: Service, config?: UpdateConfig | null): boolean {

@@ -2,7 +2,7 @@
 // that member to recover. Each would wait forever, so the rollout skips such a dependency.
 // @see docs/design/groups.md#the-check
 import { RolloutStage, type Service } from '../../../proto/index.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
 import { isHeldBy } from '../../gate/group.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import type { ReadTx } from '../../state/store/types.ts'

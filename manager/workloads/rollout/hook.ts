@@ -15,11 +15,11 @@ import {
 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/model/commands.ts'
-import { OBJECT_NAME_MAX } from '../../../services/model/names.ts'
-import { displayName, nameOf, nodeName } from '../../../services/model/object-names.ts'
-import { reasonOf } from '../../../services/model/rollout-text.ts'
-import { HOOK_LIMIT_MS } from '../../../services/model/rollout.ts'
+import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/task/commands.ts'
+import { OBJECT_NAME_MAX } from '../../../services/kinds/names.ts'
+import { displayName, nameOf, nodeName } from '../../../services/kinds/object-names.ts'
+import { reasonOf } from '../../../services/release/rollout-text.ts'
+import { HOOK_LIMIT_MS } from '../../../services/release/rollout.ts'
 import {
   exitCodeOf,
   isIgnoredFailure,
@@ -27,11 +27,11 @@ import {
   isTerminal,
   isUnschedulable,
   observedState,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 import type { RolloutStep } from './machine.ts'
 import type { ServiceTasks } from './input.ts'
-import { ignoredErrorText, isExecuting } from '../../../services/model/migrations.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { ignoredErrorText, isExecuting } from '../../../services/release/migrations.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
 
 export type HookKind = 'before' | 'after'
 

@@ -6,7 +6,7 @@ import type {
   ServiceSpec,
   Task,
 } from '../../../proto/index.ts'
-import type { ConnectionComparison } from './connections.ts'
+import type { ConnectionComparison } from '../../../services/release/traffic.ts'
 
 export interface ServiceTasks {
   readonly service: Service

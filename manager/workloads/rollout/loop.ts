@@ -1,46 +1,59 @@
-import { RolloutPhase, RolloutVerdict, type Service, type Task } from '../../../proto/index.ts'
+import {
+  RolloutCode,
+  RolloutPhase,
+  RolloutVerdict,
+  type Service,
+  type Task,
+  v1,
+} from '../../../proto/index.ts'
 import { withTimeout } from '../../../runtime/deadline.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { newId } from '../../../runtime/random.ts'
-import { displayName } from '../../../services/model/object-names.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
+import { displayName } from '../../../services/kinds/object-names.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
 import {
   HOOK_LIMIT_MS,
   isCanarySlot,
   isRolloutInProgress,
-} from '../../../services/model/rollout.ts'
-import { isTerminal, isDesired, observedState } from '../../../services/model/task.ts'
+} from '../../../services/release/rollout.ts'
+import { isDesired, isTerminal, observedState } from '../../../services/task/task.ts'
 import { queryNode } from '../../nodes/query-node.ts'
 import type { AgentStreamDeps } from '../../nodes/dispatcher/streams.ts'
-import type { LeaderLoop, LoopDeps } from '../../loops/loop.ts'
-import type { WriteWork, LoopWriter } from '../../loops/writer.ts'
+import type { LeaderLoop, LoopDeps } from '../../controller/loop.ts'
+import type { LoopWriter, WriteWork } from '../../controller/writer.ts'
 import { incrementCounter } from '../../metrics/instruments.ts'
 import { lastHeldVersions } from '../../gate/predecessors.ts'
 import { nodesById } from '../../state/nodes-by-id.ts'
 import { hasNewState } from '../../state/task-status.ts'
-import { Reconciler } from '../../loops/reconciler.ts'
-import type { StoreChange, ReadTx, Tx } from '../../state/store/types.ts'
-import { saveService } from '../revisions/history.ts'
+import { Reconciler } from '../../controller/reconciler.ts'
+import type { ReadTx, StoreChange, Tx } from '../../state/store/types.ts'
+import { saveService } from '../../revisions/history.ts'
 import { deleteService } from '../../state/delete-service.ts'
-import { type RolloutChanges, advance } from './advance.ts'
+import { advance, type RolloutChanges } from './advance.ts'
 import { obsoleteTasks } from './hook.ts'
-import { withinTransactionLimit } from './size.ts'
 import { isBaked } from './canary.ts'
-import { compareConnections, type ConnectionComparison } from './connections.ts'
+import { compareConnections } from './connections.ts'
+import type { ConnectionComparison } from '../../../services/release/traffic.ts'
 import { hasRoutedCanary, ResponseSampler } from './response-sampler.ts'
 import { waitsForMember } from './group-wait.ts'
 import type { ServiceTasks } from './input.ts'
 import { referencedService } from '../../state/name-binding.ts'
 import { stopTask } from '../../gate/stop.ts'
-import { restoreFilesOf, restoreFilesAfter } from './returning-files.ts'
-import { isExecuting } from '../../../services/model/migrations.ts'
+import { restoreFilesAfter, restoreFilesOf } from './returning-files.ts'
+import { isExecuting } from '../../../services/release/migrations.ts'
 import { placeOf } from '../../state/slot-place.ts'
 import { hasRoomAfterStop, haveWritersStopped, stopsForSteps } from './step-data.ts'
+import { codec } from '../../../proto/codec.ts'
 
 const AUTHOR = 'loop:rollouts'
 const DEBOUNCE_MS = 20
 /** Limits the wait for connection counts, so that an unresponsive node cannot block a canary. */
 const USAGE_TIMEOUT_MS = 3_000
+
+/** The limit for a service and its job. The rest of the transaction is needed for a revision. */
+const TOGETHER_MAX_BYTES = 1024 * 1024
+
+const services = codec(v1.Service)
 
 /**
  * Runs `advance` for services that have a rollout in progress, and removes hook jobs whose service
@@ -279,4 +292,19 @@ function endsCanaryPhase({ rollout }: Service, after: Service): boolean {
 function requireCanary(tx: Tx, { id, rollout }: Service): void {
   for (const task of tx.tasksOfService(id))
     if (isCanarySlot(rollout, task.slot) && isDesired(task)) tx.require('task', task.id)
+}
+
+/**
+ * A service has up to two large specs, and its hook's job has a third, so the two may not fit in
+ * one transaction. The service is then written first, because it has to record that the hook may
+ * have run. That write triggers the next pass, which creates the job.
+ */
+function withinTransactionLimit(before: Service, changes: RolloutChanges): RolloutChanges {
+  const { service, job } = changes
+  if (!service || !job) return changes
+  if (services.encode(service).length + services.encode(job).length <= TOGETHER_MAX_BYTES)
+    return changes
+  const [had, has] = [rolloutOf(before), rolloutOf(service)]
+  const isRecorded = had.stage === has.stage && had.reason?.code === RolloutCode.HOOK_RUNNING
+  return isRecorded ? { ...changes, service: undefined } : { ...changes, job: undefined }
 }

@@ -11,19 +11,19 @@ import {
   type ServiceSpec,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { NO_ROLLOUT, recordOf, rolloutOf } from '../../../services/model/rollout-record.ts'
-import { reasonOf, reasonText } from '../../../services/model/rollout-text.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { NO_ROLLOUT, recordOf, rolloutOf } from '../../../services/release/rollout-record.ts'
+import { reasonOf, reasonText } from '../../../services/release/rollout-text.ts'
+import { isJob } from '../../../services/service/service.ts'
 import { beginRun, runsWith } from '../schedules/runs.ts'
-import { carriedScaling } from '../../../services/model/autoscale.ts'
-import { isRolloutHeld, releasedService } from '../../../services/model/rollout.ts'
-import { revertTarget } from '../../../services/model/revert-target.ts'
-import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
+import { carriedScaling } from '../../../services/service/autoscale.ts'
+import { isRolloutHeld, releasedService } from '../../../services/release/rollout.ts'
+import { revertTarget } from '../../../services/release/revert-target.ts'
+import { behavesAlike, hasSameImage } from '../../../services/release/same-tasks.ts'
 import {
   hasFailedRevision,
   NO_WATCH,
   restartedWatch,
-} from '../../../services/model/working-revision.ts'
+} from '../../../services/release/working-revision.ts'
 
 /** The result of checking the current phase. */
 export type RolloutStep =
@@ -53,7 +53,7 @@ export type RolloutEvent =
   | { readonly kind: 'replace'; readonly reason?: RolloutReason }
   | { readonly kind: 'complete' | 'pause'; readonly reason: RolloutReason }
   | { readonly kind: 'resume' }
-  /** The spec that was just accepted only restarts the tasks. */
+  /** The spec that was just accepted only restarts the tasks, or starts a sealed copy's. */
   | { readonly kind: 'restart' }
   /** The service's stack was started after a stop. */
   | { readonly kind: 'start' }
@@ -240,15 +240,12 @@ function failPhase(
   // old ones.
   if (stage === Stage.STAGE_AFTER)
     return passPhase(service, { ...withReport(rollout, reason), ...failure }, nowMs)
-  const message = `${target || stage >= Stage.STAGE_IDLE ? 'rolled back' : 'not started'}: ${reasonText(reason)}`
+  const message = `${target ? 'rolled back' : 'not started'}: ${reasonText(reason)}`
   const verdict = { open: false, verdict: RolloutVerdict.ROLLOUT_REVERTED, sinceMs: nowMs, message }
   const ended = rollout.open ? { ...rollout, ...verdict } : rollout
   // Tasks that still have the restored spec are recognized by its content, and are not replaced.
   if (stage === Stage.STAGE_UPDATING && target)
     return withRestoredSpec(target, reasonText(reason), { ...ended, ...rollingBack(reason, nowMs) })
-  // Earlier releases restored the spec first and recorded the rollout's result in a later
-  // transaction.
-  if (stage >= Stage.STAGE_IDLE) return { rollout: ended }
   const reverted = { ...ended, ...failure, ...NO_CANARY, ...NO_UPDATE }
   // The service is left without tasks if this is its first revision, or if the earlier one has
   // stopped for a handover and must not run again.

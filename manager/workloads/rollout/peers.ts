@@ -1,10 +1,10 @@
 // The services of a group share the outcome of a release, as the replicas of one service do.
 // @see docs/design/groups.md#failed-releases
 import { RolloutCode, type Service } from '../../../proto/index.ts'
-import { groupOf, mayBeInGroup } from '../../../services/model/group.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import { groupOf, mayBeInGroup } from '../../../services/group/group.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
+import { hasFailedRevision } from '../../../services/release/working-revision.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 /** Returns the name of a service of the same group whose update has failed during this one. */

@@ -5,13 +5,13 @@ import {
   type Service,
   type Task,
 } from '../../../proto/index.ts'
-import { isCanarySlot } from '../../../services/model/rollout.ts'
+import { isCanarySlot } from '../../../services/release/rollout.ts'
 import { sampleCounters } from '../../nodes/proxy-counters.ts'
 import type { NodeQueryDeps } from '../../nodes/query-node.ts'
-import { servingNodes } from '../../nodes/routed-workloads.ts'
+import { servingNodes } from '../../routes/routed-workloads.ts'
 import type { Store } from '../../state/store/types.ts'
 import { addInterval, NO_RESPONSES, responsesByTask } from './responses.ts'
-import { mayBeUnreachable } from '../../../services/model/excuses.ts'
+import { mayBeUnreachable } from '../../../services/release/excuses.ts'
 
 export type SamplerDeps = NodeQueryDeps & { readonly store: Pick<Store, 'view'> }
 

@@ -1,18 +1,9 @@
-// Compares the HTTP responses of canary tasks with those of the other tasks (see
-// docs/design/rollout.md).
+// Counts the HTTP responses of new tasks and of the other tasks (see docs/design/judge.md).
 import type { ResponseCounts, RouteCounters } from '../../../proto/index.ts'
 import { responsesOf } from '../../../services/routes/counters.ts'
 
 export const NO_RESPONSES: ResponseCounts = { total: 0, errors: 0, othersTotal: 0, othersErrors: 0 }
 
-/** Fewer 5xx responses than this are treated as noise. */
-const ERRORS_MIN = 5
-/** The canary's odds of a 5xx response must exceed those of the other tasks by this factor. */
-const ODDS_RATIO = 2
-/** The canary's share of 5xx responses must exceed that of the other tasks by this margin. */
-const MARGIN = 0.01
-/** The probability that a canary that is as good as the other tasks is ever judged to be worse. */
-const FALSE_ALARM = 0.001
 /** Counts are stored again when one of them has grown by this factor. */
 const GROWTH = 1.2
 
@@ -21,8 +12,7 @@ export type TaskResponses = ReadonlyMap<string, { readonly total: number; readon
 
 /**
  * Sums over all routes.
- * @param isLenient if true, a task's own 503 responses are not errors. A 0.5 agent does not report
- * them separately, so all of its 5xx responses remain errors
+ * @param isLenient if true, a task's own 503 responses are not errors
  */
 export function responsesByTask(
   routes: readonly RouteCounters[],
@@ -64,35 +54,6 @@ export function addInterval(
     othersTotal: counts.othersTotal + sum(false, 'total'),
     othersErrors: counts.othersErrors + sum(false, 'errors'),
   }
-}
-
-/**
- * Whether the canary's share of 5xx responses is both much higher than that of the other tasks and
- * too high to be chance. May be called after every sample.
- */
-export function hasMoreServerErrors(counts: ResponseCounts): boolean {
-  const { total, errors, othersTotal, othersErrors } = counts
-  if (errors < ERRORS_MIN || othersTotal === 0) return false
-  const [share, othersShare] = [errors / total, othersErrors / othersTotal]
-  const isMuchHigher =
-    share > othersShare + MARGIN &&
-    share * (1 - othersShare) > ODDS_RATIO * othersShare * (1 - share)
-  return isMuchHigher && isSignificant(counts)
-}
-
-/**
- * A sequential likelihood ratio test. If all tasks are equally good, each error comes from the
- * canary with a probability equal to the canary's share of the traffic. Dividing the likelihood
- * ratio by the number of errors plus 1 gives a lower bound of a mixture martingale, so by Ville's
- * inequality FALSE_ALARM holds no matter how often the test is repeated.
- */
-function isSignificant({ total, errors, othersTotal, othersErrors }: ResponseCounts): boolean {
-  const allErrors = errors + othersErrors
-  const pooledShare = allErrors / (total + othersTotal)
-  const term = (observed: number, responses: number): number =>
-    observed === 0 ? 0 : observed * Math.log(observed / (pooledShare * responses))
-  const logRatio = term(errors, total) + term(othersErrors, othersTotal)
-  return logRatio >= Math.log((allErrors + 1) / FALSE_ALARM)
 }
 
 /**

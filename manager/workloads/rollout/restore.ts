@@ -4,7 +4,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { withDirectoryVolumes } from '../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../data/volumes/directories/relocated.ts'
 import { transition } from './machine.ts'
-import { withoutUnplaced } from '../../../services/model/autoscale.ts'
+import { withoutUnplaced } from '../../../services/service/autoscale.ts'
 import { withWorkingRevision } from './working.ts'
 
 interface RestoreOrigin {

@@ -9,28 +9,29 @@ import {
   TaskState,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { holdsSlot } from '../../../services/model/group-members.ts'
-import { isSystemPath } from '../../../services/model/host-path.ts'
-import { keptVolumesOf } from '../../../services/model/kept-volumes.ts'
-import { plannedSuccessor } from '../../../services/model/planned-successor.ts'
-import { stepsOf } from '../../../services/model/pre-start.ts'
-import { releasedService } from '../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../services/model/rollout-record.ts'
-import { hasSameImage } from '../../../services/model/same-tasks.ts'
-import { isGlobal, isJob } from '../../../services/model/service.ts'
-import { writtenVolumes } from '../../../services/model/task-shutdown.ts'
-import { holdsResources, isDesired } from '../../../services/model/task.ts'
-import { slotName } from '../../../services/model/working-revision.ts'
-import { writesData } from '../../../services/model/written-data.ts'
+import { holdsSlot } from '../../../services/group/members.ts'
+import { isSystemPath } from '../../../services/data/host-path.ts'
+import { keptVolumesOf } from '../../../services/data/kept-volumes.ts'
+import { plannedSuccessor } from '../../../services/task/planned-successor.ts'
+import { stepsOf } from '../../../services/release/pre-start.ts'
+import { releasedService } from '../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../services/release/rollout-record.ts'
+import { hasSameImage } from '../../../services/release/same-tasks.ts'
+import { isGlobal, isJob } from '../../../services/service/service.ts'
+import { writtenVolumes } from '../../../services/task/shutdown.ts'
+import { holdsResources, isDesired } from '../../../services/task/task.ts'
+import { slotName } from '../../../services/release/working-revision.ts'
+import { writesUnsharedData } from '../../../services/data/written-data.ts'
 import { isUnfencedWriter } from '../../data/unfenced.ts'
 import { isWrittenOff } from '../../gate/handover.ts'
 import { awaitedPredecessors } from '../../gate/predecessors.ts'
 import { statusIn } from '../../state/task-status.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { capacityOutlook } from '../scheduler/room.ts'
+import { capacityOutlook } from '../../scheduler/room.ts'
 import { rollsBackOnFailure } from './failure-action.ts'
 import { hasUnfinishedTask, hookName, taskExpectedUntilMs } from './hook.ts'
 import type { PhaseHook } from './steps.ts'
+import { sharesData } from '../../../services/data/shared-data.ts'
 
 /**
  * Whether the steps can write to the data of a sole replica. That is the service's own, or that of
@@ -40,9 +41,10 @@ export function stopsForSteps(tx: ReadTx, service: Service): boolean {
   const { spec } = service
   if (!spec || stepsOf(spec).length === 0) return false
   const written = writtenVolumes({ spec: spec.task }).filter(source => !isSystemPath(source))
+  const exclusive = sharesData(spec) ? [] : written
   const isShared = (task: Task): boolean =>
-    Boolean(task.spec?.container?.mounts.some(({ source }) => written.includes(source))) ||
-    (written.length > 0 && writesData(task)) ||
+    Boolean(task.spec?.container?.mounts.some(({ source }) => exclusive.includes(source))) ||
+    (written.length > 0 && writesUnsharedData(spec, task)) ||
     (task.serviceId === service.id && !isGlobal(spec) && Boolean(keptVolumesOf(service, task)))
   const running = releasedService(service).spec
   if (running && isJob(running)) return false

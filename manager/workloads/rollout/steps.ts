@@ -12,11 +12,11 @@ import {
   VolumeLocality,
 } from '../../../proto/index.ts'
 import { mountedImageSpec } from '../../../services/docker/images/version.ts'
-import { overriddenEnv } from '../../../services/model/commands.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { stepsOf } from '../../../services/model/pre-start.ts'
-import { isGlobal, isJob } from '../../../services/model/service.ts'
-import { nodeMatches } from '../../../services/model/task-constraints.ts'
+import { overriddenEnv } from '../../../services/task/commands.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { stepsOf } from '../../../services/release/pre-start.ts'
+import { isGlobal, isJob } from '../../../services/service/service.ts'
+import { nodeMatches } from '../../../services/task/constraints.ts'
 import { type HookKind, hookJob } from './hook.ts'
 import type { RolloutInput } from './input.ts'
 

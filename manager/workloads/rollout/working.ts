@@ -10,21 +10,21 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { LOOP_FROM } from '../../../services/model/crash.ts'
-import { isMonitored } from '../../../services/model/monitor.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
-import { isFailure } from '../../../services/model/restart.ts'
-import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { behavesAlike, hasSameImage } from '../../../services/model/same-tasks.ts'
-import { changesMode, isJob } from '../../../services/model/service.ts'
+import { LOOP_FROM } from '../../../services/task/crash.ts'
+import { isMonitored } from '../../../services/release/monitor.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
+import { isFailure } from '../../../services/task/restart.ts'
+import { isRolloutHeld } from '../../../services/release/rollout.ts'
+import { behavesAlike, hasSameImage } from '../../../services/release/same-tasks.ts'
+import { changesMode, isJob } from '../../../services/service/service.ts'
 import {
   appliedAtMs,
   isDesired,
   isRunningAsDesired,
   isTerminal,
   observedState,
-} from '../../../services/model/task.ts'
-import { isRollback } from '../../../services/model/update.ts'
+} from '../../../services/task/task.ts'
+import { isRollback } from '../../../services/release/update.ts'
 import {
   hasFailedRevision,
   isMigrated,
@@ -32,14 +32,14 @@ import {
   restartedWatch,
   retainedSpecs,
   WATCH_MS,
-} from '../../../services/model/working-revision.ts'
+} from '../../../services/release/working-revision.ts'
 import { LIMITS, serviceBytes } from '../../../services/spec/limits.ts'
 import type { ReadTx } from '../../state/store/types.ts'
-import { historyOf } from '../revisions/history.ts'
+import { historyOf } from '../../revisions/history.ts'
 import { scaledAs } from './begin.ts'
 import { isBackAtWorking } from './machine.ts'
-import { staysCompleted } from '../../../services/model/completion.ts'
-import { blameFor } from '../../../services/model/excuses.ts'
+import { staysCompleted } from '../../../services/task/completion.ts'
+import { blameFor } from '../../../services/release/excuses.ts'
 
 /** @param next the service with a spec that a user has submitted or restored */
 export function withWorkingRevision(

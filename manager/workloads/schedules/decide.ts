@@ -1,6 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import { CatchUp, Overlap, type Schedule, type Service, v1 } from '../../../proto/index.ts'
-import { runDeadlineMs } from '../../../services/model/service.ts'
+import { runDeadlineMs } from '../../../services/service/service.ts'
 import { latestTick, nextTick } from '../../../services/schedule/ticks.ts'
 import { beginRun, QUEUE_MAX } from './runs.ts'
 

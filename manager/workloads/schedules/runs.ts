@@ -2,8 +2,8 @@
 import { make } from '../../../proto/codec.ts'
 import { JobResult, type JobRun, type Service, type ServiceSpec, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { isJob } from '../../../services/model/service.ts'
-import { withoutCompletion } from '../../../services/model/completion.ts'
+import { isJob } from '../../../services/service/service.ts'
+import { withoutCompletion } from '../../../services/task/completion.ts'
 
 /** Number of finished runs retained per job. */
 const RUNS_KEPT = 20

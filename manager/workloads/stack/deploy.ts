@@ -5,6 +5,7 @@ import type { CheckpointPlan } from '../../../proto/index.ts'
 import type { Tx } from '../../state/store/types.ts'
 import type { DeclaredStack } from './model/declared.ts'
 import { advise } from './pipeline/advise.ts'
+import { recordBuilds } from './pipeline/builds.ts'
 import { planCheckpoint } from './pipeline/checkpoint.ts'
 import { compare } from './pipeline/compare.ts'
 import { normalize } from './pipeline/normalize.ts'
@@ -37,6 +38,7 @@ export function deployInto(
 ): StackDeployResult {
   const plan = new StackPlanBuilder(requested.revealsValues)
   const declared = normalize(tx, requested)
+  plan.remark(declared.sealRemarks ?? [])
   const comparison = compare(tx, declared, plan, applySettings)
   validate(tx, comparison)
   const withNewFiles = place(tx, comparison, plan)
@@ -45,5 +47,6 @@ export function deployInto(
   const checkpoint = planCheckpoint(tx, comparison)
   const revision = write(tx, comparison, { withNewFiles, checkpoint }, plan)
   const services = [...comparison.before.keys()]
+  recordBuilds(tx, declared, services)
   return { ...plan.build(), ...standing, ...(checkpoint && { checkpoint }), services, revision }
 }

@@ -287,16 +287,11 @@ t.test('non-members cannot elect a leader', async t => {
   t.ok(candidates > 100, `${candidates} times somebody was a candidate`)
 })
 
-/**
- * Re-encodes a message in its original form, including its cluster ID. Snapshot chunks in the
- * previous release's format are encoded without the hash field.
- */
+/** Re-encodes a message in its original form, including its cluster ID. */
 function messageAgain(bytes: Uint8Array): Uint8Array {
   const m = decodeMessage(bytes)
   const cluster = bytes[0] === 2 ? new ByteReader(bytes.subarray(1)).string() : undefined
-  const out = encodeMessage(m, cluster)
-  const old = m.type === 'snapshotChunk' && m.hash === undefined && out.length > bytes.length
-  return old ? out.subarray(0, bytes.length) : out
+  return encodeMessage(m, cluster)
 }
 
 t.test(

@@ -8,15 +8,20 @@ import type {
   StackStep,
 } from '../../../proto/index.ts'
 import { takesCheckpoint } from '../../format/checkpoint.ts'
-import { markedStepTexts } from '../../model/step-marks.ts'
-import { nameOf, specName } from '../../model/object-names.ts'
+import { markedStepTexts } from '../../stack/step-marks.ts'
+import { nameOf, specName } from '../../kinds/object-names.ts'
 import { shortName } from '../../spec/image.ts'
 import { withSourcePositions } from '../request/error-positions.ts'
 import { withPinnedImage } from '../request/pinned.ts'
 import { withinRequestLimit } from '../request/request.ts'
 import type { DeployPlan } from './plan.ts'
-import { emptyPathWarnings, withProjectFiles, withSkippedBuilds } from './steps.ts'
-import { stepsOf } from '../../model/pre-start.ts'
+import {
+  emptyPathWarnings,
+  withImageNotes,
+  withInactiveObjects,
+  withProjectFiles,
+  withSkippedBuilds,
+} from './steps.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 
 export interface ApplyOptions {
@@ -38,15 +43,17 @@ export async function applyPlan(
   { dryRun, planToken, checkpoint }: ApplyOptions,
 ): Promise<DeployStackResponse> {
   const { work, bundles } = plan
-  const builtImages = Object.fromEntries((await work?.build(dryRun)) ?? [])
+  const built = await work?.build(dryRun)
+  const builtImages = Object.fromEntries(built?.ids ?? [])
   const resolved = await withResolvedImages(plan, control, Object.keys(builtImages))
   const remarkIds = plan.remarks.map(({ id }) => id)
-  const pendingBuilds = dryRun ? unbuiltServices(plan, builtImages) : []
   const request = withinRequestLimit({
     ...resolved,
     builtImages,
+    buildRecords: built?.records ?? [],
     remarkIds,
-    pendingBuilds,
+    keptBuilds: built?.kept ?? [],
+    ...(dryRun && pendingBuilds(plan, builtImages)),
     ...(planToken && { planToken }),
   })
   const send = (
@@ -57,19 +64,9 @@ export async function applyPlan(
       throw withSourcePositions(error, plan.places)
     })
   // Do a dry run first, so that no files are copied for a deploy that the managers would reject.
-  const hasSteps = request.services.some(spec => stepsOf(spec).length > 0)
   const mayCheckpoint = request.checkpoint ?? request.checkpointSettings?.enabled
-  const newKey = hasSteps ? 'pre_start' : request.backupSettings && 'x-skein.backup'
-  const needsPreview = dryRun || newKey || mayCheckpoint || work?.hasSeeds || bundles.length > 0
+  const needsPreview = dryRun || mayCheckpoint || work?.hasSeeds || bundles.length > 0
   const preview = needsPreview ? await send(true) : undefined
-  // A leader that marks no steps of a plan would also drop these without noticing.
-  if ((newKey || mayCheckpoint) && !preview?.marksSteps)
-    throw new StatusError(
-      'FailedPrecondition',
-      newKey
-        ? `${newKey} requires Skein 0.6 or later on every manager; run: skein upgrade`
-        : 'checkpoints require Skein 0.6 or later on every manager; run skein upgrade, or deploy with --no-checkpoint',
-    )
   const takeIfNeeded = async (first: DeployStackResponse): Promise<string | undefined> => {
     // Changed files can make a migration run again, which only their comparison shows.
     const isOpen = work?.hasSeeds && !first.checkpoint
@@ -110,16 +107,22 @@ export async function applyPlan(
   ]
   return {
     ...response,
-    steps: [...response.steps.filter(step => !isPath(step)), ...paths],
+    steps: withInactiveObjects(
+      [...withImageNotes(response.steps, plan).filter(step => !isPath(step)), ...paths],
+      plan,
+    ),
     warnings,
     standingWarnings: [...standing, ...response.standingWarnings],
   }
 }
 
-function unbuiltServices({ request, work }: DeployPlan, built: object): readonly string[] {
-  const isUnbuilt = (image = ''): boolean =>
-    work?.images.has(image) === true && !Object.hasOwn(built, shortName(image))
-  return request.services.filter(({ task }) => isUnbuilt(task?.container?.image)).map(specName)
+function pendingBuilds({ request, work }: DeployPlan, built: object): Partial<DeployStackRequest> {
+  const names = [...(work?.images ?? [])].map(shortName)
+  const pendingImages = names.filter(name => !Object.hasOwn(built, name))
+  const services = request.services.filter(({ task }) =>
+    pendingImages.includes(shortName(task?.container?.image ?? '')),
+  )
+  return { pendingImages, pendingBuilds: services.map(specName) }
 }
 
 const isPath = ({ kind }: StackStep): boolean => kind === 'path'

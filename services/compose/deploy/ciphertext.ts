@@ -1,9 +1,9 @@
-// Release 0.4 passed ciphertext on, and some applications decrypt it. Their stacks must keep
+// Some applications decrypt ciphertext themselves. Stacks that already pass it to them must keep
 // deploying, so only a new use is an error. A client cannot read stored secrets, build arguments or
 // hidden variables, so it gives those that exist the benefit of the doubt.
 import type { Service, ServiceSpecInit } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { HIDDEN } from '../../fields/field.ts'
+import { HIDDEN } from '../../permissions/field.ts'
 import type { CiphertextUse } from '../file/diagnostics.ts'
 import type { Stack } from '../stack.ts'
 import { encryptedSettingIn } from '../x-skein/ciphertext.ts'

@@ -1,13 +1,16 @@
 // The parts of a deploy that require a project directory or the caller's credentials. The CLI
 // provides them, and the console does not.
-import type { ServiceSpec, StackStep } from '../../../proto/index.ts'
-import type { Bundle } from '../../model/bundle.ts'
+import type { BuildRecord, ServiceSpec, StackStep } from '../../../proto/index.ts'
+import type { Bundle } from '../../project/bundle.ts'
 import type { ClassifiedStack, DeployClient } from '../request/locate.ts'
 import type { Stack } from '../stack.ts'
 
 export interface LocalProject extends Pick<DeployClient, 'isOutdated' | 'nodeId' | 'pack'> {
-  /** Decides what to build, and gives the images the names that they have in the cluster. */
-  planImages(stack: Stack): Promise<LocalImages>
+  /**
+   * Decides what to build, and gives the images the names that they have in the cluster.
+   * @param promoted the declared short names of the images that come from another stack
+   */
+  planImages(stack: Stack, promoted: ReadonlySet<string>): Promise<LocalImages>
 }
 
 export interface NamedStack {
@@ -24,11 +27,20 @@ export interface LocalImages extends NamedStack {
 /** Image IDs by shortName(). */
 export type BuiltImageIds = ReadonlyMap<string, string>
 
+export interface BuildResults {
+  readonly ids: BuiltImageIds
+  readonly records: readonly BuildRecord[]
+  /** See DeployStackRequest.kept_builds. */
+  readonly kept?: readonly string[]
+}
+
 export interface LocalWork {
   /** The images that build() builds. */
   readonly images: ReadonlySet<string>
+  /** What the plan says about why an image is built or not, by its name in the services. */
+  readonly imageNotes: ReadonlyMap<string, string>
   readonly hasSeeds: boolean
-  build(dryRun: boolean): Promise<BuiltImageIds>
+  build(dryRun: boolean): Promise<BuildResults>
   /** Adds the credentials with which nodes pull the service's image, if the user allows it. */
   withCredentials(spec: ServiceSpec): Promise<ServiceSpec>
   /** Appends the registry's current digest to the service's image name. */

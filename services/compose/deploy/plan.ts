@@ -2,21 +2,26 @@
 // @see docs/design/stacks.md
 import type { DeployStackRequest } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
+import { shortName } from '../../spec/image.ts'
 import { withSourcePositions } from '../request/error-positions.ts'
 import { type ClassifiedStack, locate } from '../request/locate.ts'
-import { deployRequest, type RequestOptions, requireRenewalSupport } from '../request/request.ts'
+import { deployRequest, type RequestOptions } from '../request/request.ts'
 import { sourceOfFiles, sourceOfText } from '../source/capture.ts'
 import type { Stack } from '../stack.ts'
 import { rejectNewCiphertext } from './ciphertext.ts'
 import type { LocalProject, LocalWork } from './local.ts'
 import { type LoadedProject, withDeployedNames } from './project.ts'
+import { planPromotion } from './promotion.ts'
 import type { PlanQueries } from './queries.ts'
-import { ignoredDestinations, pathWarnings } from './warnings.ts'
+import { pathWarnings } from './warnings.ts'
 
 export const RESOLVE_IMAGE_MODES = ['always', 'changed', 'never'] as const
 
 export interface DeployOptions
-  extends Omit<RequestOptions, 'dryRun' | 'keepImages' | 'locations' | 'source'> {
+  extends Omit<
+    RequestOptions,
+    'declaredBuilds' | 'dryRun' | 'keepImages' | 'locations' | 'source'
+  > {
   /** When image names are pinned to a digest. By default, the managers resolve the names. */
   readonly resolveImage?: (typeof RESOLVE_IMAGE_MODES)[number] | undefined
 }
@@ -33,7 +38,7 @@ export interface PlanDeps {
 
 /** Without `work`, a plan is plain data and can be sent to another process. */
 export interface DeployPlan
-  extends Pick<Stack, 'places' | 'warnings' | 'remarks'>,
+  extends Pick<Stack, 'places' | 'warnings' | 'remarks' | 'inactiveObjects'>,
     Pick<ClassifiedStack, 'bundles' | 'dataReasons'>,
     Pick<DeployOptions, 'resolveImage'> {
   /** The request, whose image names are still those in the files. */
@@ -47,7 +52,6 @@ export async function planDeploy(
   { resolveImage, ...options }: DeployOptions,
   { queries, local, warn }: PlanDeps,
 ): Promise<DeployPlan> {
-  if (options.renewAnonymousVolumes) requireRenewalSupport(await queries.cluster())
   const { name, writtenName = name } = project.stack
   const objects = await queries.objects([name, writtenName])
   const read = withDeployedNames(project, objects)
@@ -55,14 +59,15 @@ export async function planDeploy(
   const { remarks } = read
   const remarkTexts = new Set(remarks.map(({ text }) => text))
   warn(read.warnings.filter(text => !remarkTexts.has(text)))
-  if (!local) requireNoBuilds(read)
+  const { images: promoted, declaredBuilds } = await planPromotion(read, options, queries)
+  if (!local) requireNoBuilds(read, promoted)
   const client = {
     nodeId: async () => '',
     ...(local && { ...local, files: project.options }),
     locatePaths: queries.locatePaths,
     services: async () => objects.services,
   }
-  const images = await local?.planImages(read)
+  const images = await local?.planImages(read, promoted)
   const located = await locate(images?.stack ?? read, client).catch((error: unknown) => {
     throw withSourcePositions(error, read.places)
   })
@@ -77,14 +82,12 @@ export async function planDeploy(
     dryRun: false,
     keepImages,
     declaredImages: images?.declaredImages ?? {},
+    declaredBuilds,
     locations,
     convertedSources,
     source,
   })
-  const warnings = [
-    ...(await ignoredDestinations(queries, stack)),
-    ...(await pathWarnings(located, local)),
-  ]
+  const warnings = await pathWarnings(located, local)
   const work = await images?.planWork(located)
   return {
     request,
@@ -92,13 +95,15 @@ export async function planDeploy(
     places: stack.places,
     warnings,
     remarks,
+    inactiveObjects: read.inactiveObjects,
     bundles,
     dataReasons,
     work,
   }
 }
 
-function requireNoBuilds({ builds: [build] }: Stack): void {
+function requireNoBuilds({ builds }: Stack, promoted: ReadonlySet<string>): void {
+  const build = builds.find(({ image }) => !promoted.has(shortName(image)))
   if (!build) return
   throw new StatusError(
     'InvalidArgument',

@@ -30,7 +30,7 @@ export function loadProject(files: ComposeFiles): LoadedProject {
   return { ...files, stack: parseComposeFiles(files.files, files.options) }
 }
 
-/** Keeps the names under which an earlier release deployed the stack and stored its data. */
+/** Keeps the names under which the stack is already deployed and has stored its data. */
 export function withDeployedNames(project: LoadedProject, cluster: ClusterObjects): Stack {
   const { stack, files, options, legacyEnv = options.env } = project
   return withExistingNames(stack, cluster, changes =>

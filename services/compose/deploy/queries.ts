@@ -1,6 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import type { CallsOf } from '../../../proto/handlers.ts'
-import { type Cluster, v1 } from '../../../proto/index.ts'
+import { v1 } from '../../../proto/index.ts'
 import type { ClusterObjects } from '../existing-names.ts'
 import type { DeployClient } from '../request/locate.ts'
 import { STACK_LABEL } from '../stack.ts'
@@ -13,7 +13,7 @@ export interface PlanQueries {
   /** Returns the services of these stacks, and the names and labels of all volumes. */
   readonly objects: (stacks: readonly string[]) => Promise<ClusterObjects>
   readonly locatePaths: DeployClient['locatePaths']
-  readonly cluster: () => Promise<Pick<Cluster, 'logFormat'>>
+  readonly planPromotion: CallsOf<'Control'>['planPromotion']
 }
 
 /** The results omit what a plan does not need, because they may be copied to another process. */
@@ -34,6 +34,6 @@ export function planQueries(control: CallsOf<'Control'>): PlanQueries {
       }
     },
     locatePaths: request => control.locatePaths(request),
-    cluster: async () => ({ logFormat: (await control.getCluster({})).cluster?.logFormat ?? 0 }),
+    planPromotion: request => control.planPromotion(request),
   }
 }

@@ -3,7 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { type DeployStackResponse, StackChange, type StackStep, v1 } from '../../../proto/index.ts'
 import { pluralize } from '../../format/counted.ts'
 import { humanSize } from '../../format/size.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import type { DeployPlan } from './plan.ts'
 
 const CHANGES = { new: StackChange.ADD, changed: StackChange.CHANGE, same: StackChange.KEEP }
@@ -33,9 +33,7 @@ export function withSkippedBuilds(
   preview: DeployStackResponse,
   { request, work }: DeployPlan,
 ): DeployStackResponse {
-  const imageOf = new Map(
-    request.services.map(spec => [specName(spec), spec.task?.container?.image]),
-  )
+  const imageOf = imagesByService(request)
   const steps = preview.steps.map(step => {
     const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
     if (!work?.images.has(image) || step.change === StackChange.ADD) return step
@@ -43,6 +41,38 @@ export function withSkippedBuilds(
     return { ...withDetail(step, detail), change: StackChange.CHANGE }
   })
   return { ...preview, steps }
+}
+
+/** The leader cannot tell an object that the file lacks from one whose profile is not active. */
+export function withInactiveObjects(
+  steps: readonly StackStep[],
+  { inactiveObjects = [] }: DeployPlan,
+): StackStep[] {
+  return steps.map(step =>
+    step.change === StackChange.LEFT_OVER && inactiveObjects.includes(`${step.kind} ${step.name}`)
+      ? { ...step, isInactive: true }
+      : step,
+  )
+}
+
+/** Says why the image of each service with a `build:` section is built again, or is not. */
+export function withImageNotes(
+  steps: readonly StackStep[],
+  { request, work }: DeployPlan,
+): readonly StackStep[] {
+  const imageOf = imagesByService(request)
+  return steps.map(step => {
+    const image = (step.kind === 'service' && imageOf.get(step.name)) || ''
+    const note = work?.imageNotes.get(image)
+    if (note === undefined) return step
+    // A build prints its own reason, once for all services that run it.
+    const routineDetails = [...step.routineDetails, ...(work?.images.has(image) ? [note] : [])]
+    return { ...withDetail(step, note), routineDetails }
+  })
+}
+
+function imagesByService({ services }: DeployPlan['request']): ReadonlyMap<string, string> {
+  return new Map(services.map(spec => [specName(spec), spec.task?.container?.image ?? '']))
 }
 
 function withDetail(step: StackStep, detail: string): StackStep {

@@ -1,30 +1,11 @@
 // Warnings about the parts of a compose file that a deploy does not apply as written.
 import { make } from '../../../proto/codec.ts'
 import { type ProjectPath, v1 } from '../../../proto/index.ts'
-import { supports } from '../../../proto/log-format.ts'
-import { locationOf } from '../../model/project-path.ts'
-import { maxReplicas } from '../../model/service.ts'
+import { locationOf } from '../../project/project-path.ts'
+import { maxReplicas } from '../../service/service.ts'
 import type { ClassifiedStack } from '../request/locate.ts'
 import type { Stack } from '../stack.ts'
 import type { LocalProject } from './local.ts'
-import type { PlanQueries } from './queries.ts'
-
-/** A leader of release 0.3 applies only the first of a volume's backup destinations. */
-export async function ignoredDestinations(
-  queries: Pick<PlanQueries, 'cluster'>,
-  { volumes }: Stack,
-): Promise<readonly string[]> {
-  const affected = [...volumes.values()].filter(
-    each => !each.external && each.spec.policy?.otherBackups.length,
-  )
-  if (affected.length === 0) return []
-  const cluster = await queries.cluster()
-  if (supports(cluster, 'backupDestinations')) return []
-  return affected.map(
-    ({ name }) =>
-      `volume ${name} will be backed up only to its first destination: several destinations require upgrading the managers`,
-  )
-}
 
 /** Returns warnings about local files that are not copied to the services. */
 export async function pathWarnings(

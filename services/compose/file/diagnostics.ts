@@ -1,5 +1,5 @@
 import { StatusError } from '../../../runtime/errors.ts'
-import { type Remark, remarkId } from '../../model/remarks.ts'
+import { type Remark, remarkId } from '../../stack/remarks.ts'
 import { COMPOSE_LIMITS, type ComposeLimit, limitExceededMessage } from '../limits.ts'
 import { unsetWarning } from './interpolate.ts'
 
@@ -34,8 +34,8 @@ class ParseAborted extends Error {}
  * continues after an error, so that a single run reports all errors.
  */
 export class ComposeDiagnostics {
-  /** Whether a service was skipped because none of its profiles is active. */
-  hasInactiveServices = false
+  /** The keys of the services that were skipped because none of their profiles is active. */
+  inactiveServices: readonly string[] = []
   /** The paths of the env files that a Git link supplied to the first service that has any. */
   suppliedEnvFiles: readonly string[] | undefined
   readonly #parsed = new Set<string>()

@@ -1,6 +1,6 @@
 // Determines the name of a Compose project, which becomes the stack's name.
 import { isScalar } from 'yaml'
-import { isObjectName } from '../../model/names.ts'
+import { isObjectName } from '../../kinds/names.ts'
 import type { ComposeOptions } from '../stack.ts'
 import type { YamlDocument } from './document.ts'
 import { interpolate, type ComposeVariables } from './interpolate.ts'

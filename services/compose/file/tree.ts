@@ -48,6 +48,8 @@ export type ComposeNode =
 export interface ComposeMapEntry {
   readonly keyAt: SourcePosition
   readonly value: ComposeNode
+  /** The path that messages show, if the entry was moved here from another section. */
+  readonly path?: string
 }
 
 /** Reports the errors and warnings for one file. */

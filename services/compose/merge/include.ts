@@ -10,7 +10,7 @@ import type { ComposeVariables } from '../file/interpolate.ts'
 import { type ComposeMapEntry, countTowardsLimits, type ComposeNode } from '../file/tree.ts'
 import { withoutMergeTags } from './merge-tags.ts'
 
-const PARTS = ['services', 'networks', 'volumes', 'configs', 'secrets'] as const
+const PARTS = ['services', 'jobs', 'networks', 'volumes', 'configs', 'secrets'] as const
 
 /** Reads files into one tree. `includeChain` is the chain of files that included them. */
 export type IncludeLoader = (
@@ -92,8 +92,7 @@ export class IncludeResolver {
 
     const envPaths = envFiles.map(({ name, at }) => resolvePath(name, options, at))
     const key = JSON.stringify([fileNames, directory, envPaths])
-    const loaded = this.#loaded.get(item.env) ?? new Map<string, ComposeNode | undefined>()
-    this.#loaded.set(item.env, loaded)
+    const loaded = this.#loaded.getOrInsertComputed(item.env, () => new Map())
     if (loaded.has(key)) return loaded.get(key)
     const texts = files.map(
       ({ fileName, at }): ComposeText => ({

@@ -55,6 +55,7 @@ const VALUES: Rule = { texts: true, keyOf: item => textOf(item) }
  */
 const RULES: readonly (readonly [string, Rule])[] = [
   ['x-skein.checkpoint', { isSwitch: true }],
+  ['services.*.triggers.schedule', REPLACED],
   ['services.*.command', COMMAND],
   ['services.*.entrypoint', COMMAND],
   ['services.*.healthcheck.test', REPLACED],
@@ -221,7 +222,7 @@ function appended(base: List, over: List, keyOf: KeyOf | undefined): ComposeNode
  * must not be merged in.
  */
 function isOtherLogging(path: readonly string[], base: ComposeNode, over: ComposeNode): boolean {
-  if (path.length !== 3 || path[0] !== 'services' || path[2] !== 'logging') return false
+  if (path.length !== 3 || sectionOf(path) !== 'services' || path[2] !== 'logging') return false
   const [before, after] = [field(base, 'driver'), field(over, 'driver')]
   return before !== undefined && after !== undefined && before !== after
 }
@@ -283,11 +284,16 @@ function pairItems([key, { keyAt, value }]: readonly [
   })
 }
 
+/** Jobs are merged like services. */
+function sectionOf([section]: readonly string[]): string | undefined {
+  return section === 'jobs' ? 'services' : section
+}
+
 function ruleOf(path: readonly string[]): Rule {
   const found = (BY_KEY.get(path.at(-1)) ?? BY_KEY.get('*'))?.find(
     ([pattern]) =>
       pattern.length === path.length &&
-      pattern.every((part, i) => part === '*' || part === path[i]),
+      pattern.every((part, i) => part === '*' || part === (i === 0 ? sectionOf(path) : path[i])),
   )
   return found?.[1] ?? {}
 }

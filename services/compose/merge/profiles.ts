@@ -5,7 +5,7 @@ import type { ComposeDiagnostics } from '../file/diagnostics.ts'
 import type { ComposeNode } from '../file/tree.ts'
 
 /**
- * Removes the services whose profiles are not active.
+ * Removes the services and jobs whose profiles are not active.
  * @param active the names of the active profiles; `*` activates all profiles
  */
 export function withProfiles(
@@ -13,14 +13,22 @@ export function withProfiles(
   active: readonly string[],
   findings: ComposeDiagnostics,
 ): ComposeNode {
-  const services = tree.kind === 'map' ? tree.entries.get('services') : undefined
-  if (tree.kind !== 'map' || services?.value.kind !== 'map') return tree
-  const kept = [...services.value.entries].filter(([name, { value }]) =>
-    isActive(new ComposeReader(value, `services.${name}`), active),
-  )
-  findings.hasInactiveServices = kept.length < services.value.entries.size
-  const value: ComposeNode = { ...services.value, entries: new Map(kept) }
-  return { ...tree, entries: new Map(tree.entries).set('services', { ...services, value }) }
+  if (tree.kind !== 'map') return tree
+  const sections = new Map(tree.entries)
+  for (const key of ['services', 'jobs']) {
+    const section = sections.get(key)
+    if (section?.value.kind !== 'map') continue
+    const all = [...section.value.entries]
+    const entries = new Map(
+      all.filter(([name, { value }]) =>
+        isActive(new ComposeReader(value, `${key}.${name}`), active),
+      ),
+    )
+    const inactive = all.flatMap(([name]) => (entries.has(name) ? [] : name))
+    findings.inactiveServices = [...findings.inactiveServices, ...inactive]
+    sections.set(key, { ...section, value: { ...section.value, entries } })
+  }
+  return { ...tree, entries: sections }
 }
 
 function isActive(service: ComposeReader, active: readonly string[]): boolean {

@@ -9,8 +9,8 @@ import {
   MountType,
   type ServiceSpecInit,
 } from '../../../proto/index.ts'
-import { fileConfigPrefix } from '../../model/carried-files.ts'
-import { PAYLOAD_NAME_MAX } from '../../model/names.ts'
+import { fileConfigPrefix } from '../../project/carried-files.ts'
+import { PAYLOAD_NAME_MAX } from '../../kinds/names.ts'
 import { content } from './secrets-and-configs.ts'
 import { type FileTree, type FoundFile, smallTree } from './file-tree.ts'
 import { type ComposeOptions, type DeclaredObject, shortened, STACK_LABEL } from '../stack.ts'

@@ -1,8 +1,8 @@
 // A nested mount normally hides the files beneath it. Files uploaded with a service are configs,
 // which a mount cannot hide, so such files are omitted instead.
 import type { ContainerSpecInit, DirectoryEntryInit, MountInit } from '../../../proto/index.ts'
-import { fileTarget, isBelow } from '../../model/carried-files.ts'
-import { isWithin } from '../../model/host-path.ts'
+import { fileTarget, isBelow } from '../../project/carried-files.ts'
+import { isWithin } from '../../data/host-path.ts'
 import type { MountsAndConfigs } from './carried-files.ts'
 
 type Others = Pick<ContainerSpecInit, 'mounts' | 'configs' | 'secrets'>

@@ -1,8 +1,8 @@
 // Lists the contents of a local path, if they are within the limits for project files.
 import type { FileOwner } from '../../../runtime/private-files.ts'
-import { BUNDLE_LIMITS } from '../../model/bundle.ts'
-import { isBelow } from '../../model/carried-files.ts'
-import { normalPath } from '../../model/host-path.ts'
+import { BUNDLE_LIMITS } from '../../project/bundle.ts'
+import { isBelow } from '../../project/carried-files.ts'
+import { normalPath } from '../../data/host-path.ts'
 import type { ComposeOptions, FoundPath } from '../stack.ts'
 
 export type FoundFile = Extract<FoundPath, { kind: 'file' }>

@@ -4,7 +4,7 @@ import {
   OBJECT_NAME_MAX,
   PAYLOAD_NAME_MAX,
   VOLUME_NAME_MAX,
-} from '../../model/names.ts'
+} from '../../kinds/names.ts'
 import { EXTERNAL } from '../keys.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { serviceName, shortened, withoutTrailingSeparators } from '../stack.ts'

@@ -1,5 +1,5 @@
 import type { NetworkSpecInit } from '../../../proto/index.ts'
-import { isObjectName } from '../../model/names.ts'
+import { isObjectName } from '../../kinds/names.ts'
 import { cidrOf, formatCidr, ipToNumber } from '../../net/ip.ts'
 import { byFamily } from '../../net/subnets.ts'
 import { checkNetwork } from '../reader/check.ts'

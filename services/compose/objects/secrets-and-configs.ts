@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { ConfigSpecInit, SecretSpecInit } from '../../../proto/index.ts'
 import { encryptionOf, undecryptable } from '../../format/ciphertext.ts'
 import { sopsFormatOf } from '../../format/sops.ts'
@@ -46,7 +46,7 @@ export function buildSecretSource(
   if (data === stored) return { option: `src=${path}` }
   if (!isUtf8(data) || data.includes(0) || data.length > BUILD_SECRET_BYTES_MAX)
     return file.fail('an encrypted secret of a build must be text of at most 100 KiB')
-  const name = `SKEIN_FILE_${createHash('sha256').update(path).digest('hex')}`
+  const name = `SKEIN_FILE_${hash('sha256', path)}`
   return { variable: name, value: Buffer.from(data).toString('utf8') }
 }
 

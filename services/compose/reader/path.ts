@@ -1,5 +1,5 @@
 import { decodeText } from '../../format/text-file.ts'
-import { normalPath } from '../../model/host-path.ts'
+import { normalPath } from '../../data/host-path.ts'
 import type { ComposeReader } from './reader.ts'
 import type { ComposeOptions } from '../stack.ts'
 
@@ -96,7 +96,7 @@ export function readNamedText(
 ): string {
   const stored = readNamedFile(path, options, reader)
   const bytes = reader.tried(() => options.decryptor?.decrypt(path, stored) ?? stored)
-  return reader.tried(() => decodeText(bytes, { quotesInput: bytes === stored }), `${path}: `)
+  return reader.tried(() => decodeText(bytes), `${path}: `)
 }
 
 /** Normalizes a container path as Compose does, removing any trailing slash. */

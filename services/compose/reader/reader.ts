@@ -152,7 +152,8 @@ export class ComposeReader {
       return []
     }
     return [...this.#tree.entries].map(
-      ([key, { value }]) => [key, new ComposeReader(value, join(this.#path, key))] as const,
+      ([key, { value, path }]) =>
+        [key, new ComposeReader(value, path ?? join(this.#path, key))] as const,
     )
   }
 
@@ -356,7 +357,7 @@ export class ComposeReader {
   #entry(key: string): ComposeReader | undefined {
     if (this.#tree.kind !== 'map') return this.entries()[0]?.[1]
     const entry = this.#tree.entries.get(key)
-    return entry && new ComposeReader(entry.value, join(this.#path, key))
+    return entry && new ComposeReader(entry.value, entry.path ?? join(this.#path, key))
   }
 
   #what(): string {

@@ -3,7 +3,7 @@
 // @see docs/workloads/host-paths.md
 import type { Service } from '../../../proto/index.ts'
 import { type StatusError, objectError } from '../../../runtime/errors.ts'
-import { isSystemPath, pathsOverlap } from '../../model/host-path.ts'
+import { isSystemPath, pathsOverlap } from '../../data/host-path.ts'
 import { type FileTree, bundleTree, NO_FILES } from '../objects/file-tree.ts'
 import type { ComposeOptions, Stack } from '../stack.ts'
 import { InlineCopies, type MountCopies } from './inline-copies.ts'

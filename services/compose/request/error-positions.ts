@@ -1,5 +1,4 @@
 import { StatusError, type FieldViolation, faultText } from '../../../runtime/errors.ts'
-import { releasedFaults } from '../../model/released-messages.ts'
 
 /**
  * Adds compose file positions to the messages of an error, including errors from the managers.
@@ -7,9 +6,21 @@ import { releasedFaults } from '../../model/released-messages.ts'
  */
 export function withSourcePositions(thrown: unknown, places: ReadonlyMap<string, string>): unknown {
   if (!(thrown instanceof StatusError)) return thrown
-  const faults = thrown.faults ?? releasedFaults(thrown.message)
+  const faults = thrown.faults ?? faultsInMessage(thrown.message)
   if (!faults.some(({ object }) => places.has(object))) return thrown
   return thrown.withMessage(faults.map(fault => faultText(placed(fault, places))).join('\n'))
+}
+
+/**
+ * Extracts field violations from lines such as `service web: task.container.user: …`. An error has
+ * none of its own if their list is too long for a gRPC trailer, or if it only names its object.
+ */
+function faultsInMessage(message: string): readonly FieldViolation[] {
+  return message.split('\n').map(line => {
+    const [, object = '', field = '', problem = line] =
+      /^((?:service|network|secret|config) [^:\s]+):? (?:(task\.\S+): )?(.*)$/s.exec(line) ?? []
+    return { object: object.replaceAll('"', ''), field, problem }
+  })
 }
 
 /**

@@ -1,8 +1,8 @@
 // Encodes small project files as configs. The result must stay the same from release to release,
 // because a different spec would restart the tasks.
 import type { MountInit, Service, ServiceSpecInit } from '../../../proto/index.ts'
-import { pathsOverlap } from '../../model/host-path.ts'
-import { nameOf } from '../../model/object-names.ts'
+import { pathsOverlap } from '../../data/host-path.ts'
+import { nameOf } from '../../kinds/object-names.ts'
 import { CarriedFiles, type MountsAndConfigs } from '../objects/carried-files.ts'
 import { joinMounts, withoutShadowedFiles } from '../objects/covered-files.ts'
 import { withReadOnlyOwners } from '../objects/file-owners.ts'

@@ -1,9 +1,9 @@
 // A client that does not have a path, such as the console, keeps the deployed project files.
 import type { MountInit, Service } from '../../../proto/index.ts'
 import { isPlaceholder } from '../../../runtime/placeholder.ts'
-import { type DeployedFiles, deployedFiles, isBelow } from '../../model/carried-files.ts'
-import { isWithin } from '../../model/host-path.ts'
-import { nameOf } from '../../model/object-names.ts'
+import { type DeployedFiles, deployedFiles, isBelow } from '../../project/carried-files.ts'
+import { isWithin } from '../../data/host-path.ts'
+import { nameOf } from '../../kinds/object-names.ts'
 import type { MountsAndConfigs } from '../objects/carried-files.ts'
 import { type FoundPath, mountsOf } from '../stack.ts'
 import type { MountCopies } from './inline-copies.ts'

@@ -7,10 +7,9 @@ import type {
   ProjectPath,
   Service,
 } from '../../../proto/index.ts'
-import { locationOf } from '../../model/project-path.ts'
+import { locationOf } from '../../project/project-path.ts'
 import type { Stack } from '../stack.ts'
 import { classifyPaths, notProjectFiles, type PathClassification } from './classify.ts'
-import { dataReasonBeforeUpgrade, filesBeforeUpgrade } from './compat.ts'
 import { filesAt } from './kept-files.ts'
 import { applyProjectFiles, type PathBundle, type ProjectFileSource } from './project-files.ts'
 import { projectPaths, usedLocations, withLocations, withoutProjectPaths } from './project-paths.ts'
@@ -66,7 +65,7 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
   const classified = classifyPaths(stack, { files, canBundle: pack !== undefined, deployed })
   const data = await findData(stack, client, classified, deployed)
   const { paths, locations } = data
-  const dataReasons = dataReasonsOf(data, classified, deployed)
+  const dataReasons = dataReasonsOf(paths, classified, deployed)
   const names = new Set(classified.paths.keys())
   for (const { name } of paths) names.delete(name)
   const applied = await applyProjectFiles(stack, classified, names, client, deployed)
@@ -81,9 +80,7 @@ export async function locate(stack: Stack, client: DeployClient): Promise<Classi
   }
 }
 
-interface LocatedData extends Omit<LocatedStack, 'stack'> {
-  readonly acceptsBundles: boolean
-}
+type LocatedData = Omit<LocatedStack, 'stack'>
 
 interface LeavingPaths {
   readonly paths: readonly ProjectPath[]
@@ -107,9 +104,7 @@ async function findData(
     return { ...path, ...offer, hasContent, leavesData: declared === 'files' }
   })
   const first = await query(stack, client, open)
-  const leaving = first.acceptsBundles
-    ? await outdatedPaths(stack, client, first, deployed)
-    : { paths: filesBeforeUpgrade(first.paths, inline), unwrittenVolumes: [] }
+  const leaving = await outdatedPaths(stack, client, first, deployed)
   const staying = first.paths.filter(path => !leaving.paths.includes(path))
   const data = leaving.paths.length === 0 ? first : await query(stack, client, staying)
   // A file on this node is uploaded with whatever containers have written to it.
@@ -128,17 +123,13 @@ async function query(
   client: DeployClient,
   paths: readonly ProjectPath[],
 ): Promise<LocatedData> {
-  if (paths.length === 0) return { paths, locations: [], acceptsBundles: false }
-  const { locations, carried, acceptsBundles } = await client.locatePaths({
+  if (paths.length === 0) return { paths, locations: [] }
+  const { locations, carried } = await client.locatePaths({
     stack: deployRequest(withoutProjectPaths(stack), { prune: false, dryRun: true }),
     paths,
     clientNodeId: await client.nodeId(),
   })
-  return {
-    paths: paths.filter(({ name }) => !carried.includes(name)),
-    locations,
-    acceptsBundles: acceptsBundles === true,
-  }
+  return { paths: paths.filter(({ name }) => !carried.includes(name)), locations }
 }
 
 /** Returns the read-only paths that become project files instead of staying in their volumes. */
@@ -173,15 +164,14 @@ async function outdatedPaths(
 }
 
 function dataReasonsOf(
-  { paths, locations, acceptsBundles }: LocatedData,
+  paths: readonly ProjectPath[],
   classified: PathClassification,
   deployed: readonly Service[],
 ): ReadonlyMap<string, string> {
   const reasons = new Map<string, string>()
   for (const path of paths) {
     const own = classified.paths.get(path.name)
-    const overruled = acceptsBundles ? ALREADY_DATA : dataReasonBeforeUpgrade(path, locations)
-    const reason = own?.kind === 'data' ? own.reason : overruled
+    const reason = own?.kind === 'data' ? own.reason : ALREADY_DATA
     if (!own || reason === undefined) continue
     if (own.declared === 'files') throw notProjectFiles(own, reason)
     if (isReadOnly(path) && (path.hasContent || own.binds.some(bind => filesAt(bind, deployed))))

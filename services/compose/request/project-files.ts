@@ -1,6 +1,6 @@
 // Replaces the bind mounts of project files with configs and bundles.
 import { type MountInit, MountType, type Service } from '../../../proto/index.ts'
-import { type Bundle, bundleHash } from '../../model/bundle.ts'
+import { type Bundle, bundleHash } from '../../project/bundle.ts'
 import type { MountsAndConfigs } from '../objects/carried-files.ts'
 import type { FileTree } from '../objects/file-tree.ts'
 import type { ComposeOptions, Stack } from '../stack.ts'

@@ -10,7 +10,7 @@ import {
   type ServiceSpecInit,
   v1,
 } from '../../../proto/index.ts'
-import { locationOf, projectMounts } from '../../model/project-path.ts'
+import { locationOf, projectMounts } from '../../project/project-path.ts'
 import {
   type ComposeOptions,
   type HostPath,

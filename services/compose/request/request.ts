@@ -1,17 +1,16 @@
 import { codec, make } from '../../../proto/codec.ts'
 import {
   type ComposeSource,
+  type DeclaredBuild,
   type DeclaredVolume,
   type DeployStackRequest,
   type PathLocation,
   v1,
-  type Cluster,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import type { FatalMarks } from '../../model/step-marks.ts'
+import type { FatalMarks } from '../../stack/step-marks.ts'
 import type { DeclaredObject, Stack, VolumeDeclaration } from '../stack.ts'
 import { LIMITS } from '../../spec/limits.ts'
-import { supports } from '../../../proto/log-format.ts'
 
 const requests = codec(v1.DeployStackRequest)
 
@@ -24,6 +23,9 @@ export interface RequestOptions extends FatalMarks {
   readonly convertedSources?: readonly string[]
   readonly keepImages?: boolean
   readonly declaredImages?: Readonly<Record<string, string>>
+  /** The stack whose images the deploy promotes. */
+  readonly imagesFrom?: string
+  readonly declaredBuilds?: readonly DeclaredBuild[]
   readonly avoidEarlierImages?: boolean
   readonly renewAnonymousVolumes?: boolean
   readonly ignoreMigrationErrors?: boolean
@@ -54,18 +56,6 @@ export function deployRequest(stack: Stack, options: RequestOptions): DeployStac
     atomic: options.atomic ?? stack.isAtomic,
   })
   return withinRequestLimit(request)
-}
-
-/**
- * A leader that runs an earlier release would ignore `--renew-anon-volumes`.
- * @throws StatusError FailedPrecondition
- */
-export function requireRenewalSupport(cluster: Pick<Cluster, 'logFormat'> | null): void {
-  if (supports(cluster, 'keptVolumes')) return
-  throw new StatusError(
-    'FailedPrecondition',
-    'the cluster does not support --renew-anon-volumes yet; upgrade all managers, then run: skein upgrade --finish',
-  )
 }
 
 /**

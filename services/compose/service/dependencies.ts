@@ -9,15 +9,17 @@ import type { ComposeReader } from '../reader/reader.ts'
 import { serviceName } from '../stack.ts'
 import type { ComposeKeyMap } from '../write/names.ts'
 import { explicit, type ComposeMapping } from '../write/values.ts'
+import { isJobSection } from './jobs.ts'
 
 /** Compose's condition names, in the order of the DependencyCondition enum. */
 const CONDITIONS = ['service_started', 'service_healthy', 'service_completed_successfully']
 
 /** Reads `depends_on:`, a list of services or a mapping with conditions. */
 export function readDependencies(
-  reader: ComposeReader | undefined,
+  service: ComposeReader,
   context: ComposeContext,
 ): Pick<ServiceSpecInit, 'rollout'> {
+  const reader = service.get('depends_on')
   if (reader === undefined) return {}
   const named = reader.isList
     ? reader.items().map(item => [item.text(), item] as const)
@@ -28,6 +30,14 @@ export function readDependencies(
     if (context.services?.has(name) !== true) {
       if (isRequired)
         how.remark(`ignored because service "${name}" is not defined or its profile is not active`)
+      return []
+    }
+    if (isJobSection(context.services.get(name))) {
+      if (isJobSection(service)) how.warn(`job "${name}" is not started first; run it yourself`)
+      else
+        how.reportError(
+          `a service cannot depend on job "${name}", which no deploy runs; use pre_start instead`,
+        )
       return []
     }
     return {

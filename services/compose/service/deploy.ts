@@ -3,26 +3,19 @@ import {
   RestartCondition,
   type ServiceSpecInit,
   type TaskSpecInit,
-  UpdateFailureAction,
 } from '../../../proto/index.ts'
-import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
+import { ENDPOINT_MODES } from '../../docker/swarm/enum-names.ts'
 import { orderFields } from '../../spec/default-order.ts'
-import { monitorFields, RESTART_DELAY_MS } from '../../spec/defaults.ts'
+import { defaultUpdate, monitorFields, RESTART_DELAY_MS } from '../../spec/defaults.ts'
 import { DEPLOY, PLACEMENT, PREFERENCE, RESTART_POLICY, UPDATE_CONFIG } from '../keys.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { readServiceResources, type ServiceResources } from './resources.ts'
+import { readComposeFields } from '../../spec/field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS, UPDATE_FIELDS } from '../../spec/service-fields.ts'
+import { isJobSection } from './jobs.ts'
 
 // Reads the `deploy:` section of a service.
 
-const CONDITIONS = {
-  any: RestartCondition.ANY,
-  // Compose also accepts the values of `restart:` here.
-  always: RestartCondition.ANY,
-  'unless-stopped': RestartCondition.ANY,
-  'on-failure': RestartCondition.ON_FAILURE,
-  none: RestartCondition.NONE,
-  no: RestartCondition.NONE,
-}
 const MODES = {
   replicated: 'replicated',
   global: 'global',
@@ -75,7 +68,7 @@ export function readDeploy(
 }
 
 function readMode(deploy: ComposeReader | undefined, service: ComposeReader): ServiceSpecInit {
-  const isScheduled = service.get('x-skein')?.get('schedule') !== undefined
+  const isScheduled = isJobSection(service) || service.get('x-skein')?.get('schedule') !== undefined
   const mode =
     deploy?.given('mode')?.choice(MODES) ?? (isScheduled ? 'replicatedJob' : 'replicated')
   const [replicas, scale] = [deploy?.get('replicas'), service.get('scale')]
@@ -102,14 +95,12 @@ function readMode(deploy: ComposeReader | undefined, service: ComposeReader): Se
 function readUpdate(reader: ComposeReader | undefined): ServiceSpecInit['update'] {
   if (reader === undefined) return undefined
   reader.only(UPDATE_CONFIG)
+  const given = readComposeFields(UPDATE_FIELDS, reader)
   return {
-    parallelism: reader.get('parallelism')?.integer(0, 2 ** 32 - 1) ?? 1,
-    delayMs: reader.get('delay')?.durationMs() ?? 0,
-    failureAction:
-      reader.given('failure_action')?.word(FAILURE_ACTIONS) ?? UpdateFailureAction.FAILURE_PAUSE,
-    ...monitorFields(reader.get('monitor')?.durationMs()),
-    maxFailureRatio: reader.get('max_failure_ratio')?.number() ?? 0,
-    ...orderFields(reader.given('order')?.word(UPDATE_ORDERS)),
+    ...defaultUpdate(),
+    ...given,
+    ...monitorFields(given.monitorMs),
+    ...orderFields(given.order),
   }
 }
 
@@ -127,12 +118,8 @@ function readRestart(
   if (policy !== undefined) {
     legacy?.remark('ignored because deploy.restart_policy is set')
     policy.only(RESTART_POLICY)
-    return {
-      condition: policy.given('condition')?.choice(CONDITIONS) ?? RestartCondition.ANY,
-      delayMs: policy.get('delay')?.durationMs() ?? RESTART_DELAY_MS,
-      maxAttempts: policy.get('max_attempts')?.integer(0, 2 ** 32 - 1) ?? 0,
-      windowMs: policy.get('window')?.durationMs() ?? 0,
-    }
+    const defaults = { condition: RestartCondition.ANY, delayMs: RESTART_DELAY_MS }
+    return { ...defaults, ...readComposeFields(RESTART_FIELDS, policy) }
   }
   if (legacy === undefined) return isOneOff ? MIGRATION_RESTART : undefined
   const [, word = '', attempts = '0'] = /^([a-z-]+)(?::(\d+))?$/.exec(legacy.text()) ?? []
@@ -160,7 +147,7 @@ function readPlacement(reader: ComposeReader | undefined, mode: ServiceSpecInit)
     placement: {
       constraints: reader.get('constraints')?.oneOrMore() ?? [],
       preferences,
-      maxReplicasPerNode: isGlobal ? 0 : (perNode?.integer(0, 2 ** 32 - 1) ?? 0),
+      ...readComposeFields(PLACEMENT_FIELDS, reader, isGlobal ? ['maxReplicasPerNode'] : []),
     },
   }
 }

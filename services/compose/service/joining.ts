@@ -1,5 +1,5 @@
 import type { ContainerSpecInit } from '../../../proto/index.ts'
-import { joiningMode } from '../../model/joined.ts'
+import { joiningMode } from '../../service/joined.ts'
 import { serviceOf } from './container-name.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeContext } from '../context.ts'

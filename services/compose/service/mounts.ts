@@ -1,6 +1,6 @@
 import { type MountInit, MountType, VolumeLocality } from '../../../proto/index.ts'
-import { isSystemPath, isWithin } from '../../model/host-path.ts'
-import { createsSubpath, projectPathName } from '../../model/project-path.ts'
+import { isSystemPath, isWithin } from '../../data/host-path.ts'
+import { createsSubpath, projectPathName } from '../../project/project-path.ts'
 import { parseBytes } from '../../resource/parse.ts'
 import type { ComposeKeyTable } from '../key-support.ts'
 import { MOUNT, MOUNT_BIND, MOUNT_IMAGE, MOUNT_TMPFS, MOUNT_VOLUME } from '../keys.ts'

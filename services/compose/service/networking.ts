@@ -1,6 +1,6 @@
 import { addTo } from '../../../runtime/collections.ts'
 import type { NetworkAttachmentSpecInit } from '../../../proto/index.ts'
-import { isAlias } from '../../model/hostname.ts'
+import { isAlias } from '../../net/hostname.ts'
 import { isTemplate } from '../../template/parser.ts'
 import { joinedBy, readJoining } from './joining.ts'
 import { ATTACHMENT } from '../keys.ts'

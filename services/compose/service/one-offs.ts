@@ -1,4 +1,5 @@
 import type { ComposeReader } from '../reader/reader.ts'
+import { isJobSection } from './jobs.ts'
 
 /**
  * Returns the one-off services: those that another service waits for with `condition:
@@ -10,7 +11,11 @@ export function oneOffs(services: ComposeReader | undefined): ReadonlySet<string
     const needed = service.peek('depends_on')
     if (needed?.isMap !== true) continue
     for (const [name, how] of needed.entries())
-      if (how.peek('condition')?.text() === 'service_completed_successfully') names.add(name)
+      if (
+        how.peek('condition')?.text() === 'service_completed_successfully' &&
+        !isJobSection(services?.get(name))
+      )
+        names.add(name)
   }
   return names
 }

@@ -7,12 +7,12 @@ import {
   UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
-import { serviceOfMode } from '../../model/joined.ts'
+import { serviceOfMode } from '../../service/joined.ts'
 import { labelRoutes } from '../../routes/derive.ts'
 import { RESTART_DELAY_MS } from '../../spec/defaults.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
-import { LOGGING, SERVICE } from '../keys.ts'
+import { JOB, LOGGING, SERVICE } from '../keys.ts'
 import { warnIfNameShortened } from '../objects/identity.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { IMAGE_LABEL, serviceName, STACK_LABEL } from '../stack.ts'
@@ -27,16 +27,19 @@ import { readPorts } from './ports.ts'
 import { readReferences } from './references.ts'
 import { exposeLabel } from '../x-skein/routes.ts'
 import { readPreStart, remarkOnOwnVolumes } from './pre-start.ts'
+import { isJobSection, withTriggers } from './jobs.ts'
 
 const SERVICE_KEYS = { ...SERVICE, ...keys('x-skein') }
+const JOB_KEYS = { ...SERVICE_KEYS, ...JOB }
 
-/** Converts one `services:` entry to a spec, without applying Skein's defaults. */
+/** Converts one service or job to a spec, without applying Skein's defaults. */
 export function readService(
   name: string,
   service: ComposeReader,
   context: ComposeContext,
 ): ServiceSpecInit {
-  service.only(SERVICE_KEYS, EXTENSION_KEYS)
+  const isJob = isJobSection(service)
+  service.only(isJob ? JOB_KEYS : SERVICE_KEYS, EXTENSION_KEYS)
   warnIfNameShortened(context.stack, name, service)
   const deploy = service.attempt(undefined, () =>
     readDeploy(service.get('deploy'), service, context.oneOffs.has(name)),
@@ -63,7 +66,7 @@ export function readService(
       },
     },
     endpoint: endpointOf(deploy?.spec.endpoint?.mode, portsOf(service, networkMode), service),
-    ...readDependencies(service.get('depends_on'), context),
+    ...readDependencies(service, context),
     task: {
       ...deploy?.task,
       ...logDriverOf(service),
@@ -80,7 +83,7 @@ export function readService(
       },
     },
   }
-  const extended = withExtensions(spec, service, context)
+  const extended = withExtensions(isJob ? withTriggers(spec, service) : spec, service, context)
   remarkOnOwnVolumes(extended, service)
   return stoppedFirst(withCompletion(extended, service), service)
 }

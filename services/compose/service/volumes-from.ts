@@ -1,6 +1,6 @@
 // Implements `volumes_from`: resolves the mounts that a service inherits and names the anonymous
 // volumes among them.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type MountInit, MountType } from '../../../proto/index.ts'
 import type { ComposeContext } from '../context.ts'
 import { containerPath } from '../reader/path.ts'
@@ -79,14 +79,11 @@ export function nameSharedVolume(
     return mount
   const { stack, services } = context
   const service = serviceName(stack, owner)
-  const hash = createHash('sha256')
-    .update(mount.target ?? '')
-    .digest('hex')
-    .slice(0, 8)
+  const digest = hash('sha256', mount.target ?? '').slice(0, 8)
   const slot = name === owner && hasReplicas(services?.get(owner)) ? '{{.Task.Slot}}' : '1'
   return {
     ...mount,
-    source: `${service}-${hash}-${slot}`,
+    source: `${service}-${digest}-${slot}`,
     volumeLabels: { [STACK_LABEL]: stack, [ANONYMOUS_LABEL]: service },
     // Only the owning service's image populates the new volume, regardless of which container is
     // created first.

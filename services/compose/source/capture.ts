@@ -3,7 +3,7 @@ import { make } from '../../../proto/codec.ts'
 import { type ComposeSource, type PathLocation, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { unlessRejected } from '../file/diagnostics.ts'
-import { HIDDEN } from '../../fields/field.ts'
+import { HIDDEN } from '../../permissions/field.ts'
 import { sopsFormatOf } from '../../format/sops.ts'
 import { decodeText } from '../../format/text-file.ts'
 import { dotEnvText, parseDotEnv, withoutVariables } from '../file/dotenv.ts'
@@ -15,6 +15,7 @@ import type { ComposeOptions, ComposeText, ExternalContent, Stack } from '../sta
 import { omittedSource, withinSizeLimit } from './size.ts'
 import { standaloneOptions } from './standalone.ts'
 
+const BUILDS = 'its compose file builds images'
 const ENCRYPTED = 'its compose file or its variables are encrypted with SOPS'
 
 /**
@@ -24,6 +25,7 @@ const ENCRYPTED = 'its compose file or its variables are encrypted with SOPS'
 export function sourceOfText(text: string, variables: string, stack: Stack): ComposeSource {
   if (text.includes(HIDDEN))
     return omittedSource('it was last deployed by a user who may not see environment values')
+  if (stack.builds.length > 0) return omittedSource(BUILDS)
   const options = standaloneOptions({ name: stack.name, variables }, () => undefined)
   const needs = needsOf(text, options, stack)
   const secrets = needs.readsDotEnv ? [] : needs.secrets.filter(name => !needs.variables.has(name))
@@ -44,7 +46,7 @@ export function sourceOfFiles(
   const text = files[0]?.text ?? ''
   if (files.length > 1) return omittedSource(`it was deployed from ${files.length} compose files`)
   if (options.hasDecryptedInput === true) return omittedSource(ENCRYPTED)
-  if (stack.builds.length > 0) return omittedSource('its compose file builds images')
+  if (stack.builds.length > 0) return omittedSource(BUILDS)
   const directory = projectDirectory(options)
   const needs = needsOf(text, options, stack)
   if (needs.file !== undefined)

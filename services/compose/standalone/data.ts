@@ -1,10 +1,11 @@
 // Finds the nodes that have the exported services' data.
-import { type Mount, MountType, type Volume } from '../../../proto/index.ts'
-import { boundDirectory, volumeOfMount } from '../../model/bound-volume.ts'
-import { nameOf, specName } from '../../model/object-names.ts'
-import { isRemote } from '../../model/volume-driver.ts'
+import type { Volume } from '../../../proto/index.ts'
+import { claimsOfMounts, type DataClaim } from '../../data/claims.ts'
+import { boundDirectory } from '../../data/bound-volume.ts'
+import { nameOf, specName } from '../../kinds/object-names.ts'
+import { isRemote } from '../../data/volume-driver.ts'
 import type { ComposeMapping } from '../write/values.ts'
-import { type ExportedReplica, isData, type StackSnapshot } from './replicas.ts'
+import { type ExportedReplica, isDataPath, type StackSnapshot } from './replicas.ts'
 
 export interface DataItem {
   /** The volume's name on the engine, or the host path. */
@@ -27,8 +28,9 @@ export function dataItems(
   const byName = new Map(volumes.map(volume => [nameOf(volume), volume]))
   const items = new Map<string, DataItem>()
   for (const replica of replicas)
-    for (const mount of replica.container.mounts) {
-      const found = locate(mount, replica, byName.get(volumeOfMount(mount)?.name ?? ''))
+    for (const claim of claimsOfMounts(replica.container.mounts)) {
+      const { mount } = claim
+      const found = locate(claim, replica, byName.get(claim.name))
       if (!found) continue
       const known = items.get(mount.source)
       items.set(mount.source, {
@@ -43,27 +45,26 @@ export function dataItems(
 }
 
 function locate(
-  mount: Mount,
+  claim: DataClaim,
   { task, anonymous }: ExportedReplica,
   volume: Volume | undefined,
 ): Pick<DataItem, 'kind' | 'nodeIds' | 'movable'> | undefined {
-  if (mount.type === MountType.BIND && isData(mount)) {
+  if (isDataPath(claim)) {
     const directory = boundDirectory(volume) ? volume?.directory : undefined
     const movable = directory && !directory.backupOnly ? nameOf(volume) : undefined
     return { kind: 'path', nodeIds: [directory?.nodeId ?? task.nodeId], movable }
   }
-  if (mount.type !== MountType.VOLUME || mount.source === '') return undefined
-  const keptOn = anonymous.get(mount.source)
+  if (claim.kind !== 'named') return undefined
+  const keptOn = anonymous.get(claim.name)
   if (keptOn !== undefined) return { kind: 'anonymous volume', nodeIds: [keptOn] }
   const { driver = '', options = {} } = volume?.spec ?? {}
-  if (isRemote(mount.volumeDriver, mount.volumeOptions) || isRemote(driver, options))
-    return { kind: 'remote volume', nodeIds: [] }
+  if (claim.isRemote || isRemote(driver, options)) return { kind: 'remote volume', nodeIds: [] }
   const copies = volume?.copies ?? []
   const used = copies.filter(({ unclaimed }) => !unclaimed)
   // The copies of a global service are not claimed.
   if (used.length === 0 && task.nodeId !== '') return { kind: 'volume', nodeIds: [task.nodeId] }
   const nodeIds = (used.length > 0 ? used : copies).map(({ nodeId }) => nodeId)
-  return { kind: 'volume', nodeIds, movable: mount.source }
+  return { kind: 'volume', nodeIds, movable: claim.name }
 }
 
 /** Returns the node that has the most volumes and paths, or '' if there are none. */

@@ -13,13 +13,14 @@ import {
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { FileOwner } from '../../../runtime/private-files.ts'
-import { deployedFiles, fileTarget, isBelow } from '../../model/carried-files.ts'
-import { FILE_LABEL } from '../../model/project-path.ts'
+import { claimOf } from '../../data/claims.ts'
+import { deployedFiles, fileTarget, isBelow } from '../../project/carried-files.ts'
+import { FILE_LABEL } from '../../project/project-path.ts'
 import { FILE_MODE } from '../../spec/defaults.ts'
 import { expandPayload } from '../../template/expand.ts'
 import { SOURCE_LABEL } from '../stack.ts'
 import type { ComposeMapping } from '../write/values.ts'
-import { type ExportedReplica, isData, type StackSnapshot } from './replicas.ts'
+import { type ExportedReplica, isDataPath, type StackSnapshot } from './replicas.ts'
 
 /** Paths are relative to the project directory. They come from the cluster, and are not checked. */
 export type ExportedEntry = { readonly path: string } & (
@@ -57,7 +58,7 @@ export class ExportedFiles {
     const mounts = container.mounts.map(mount => {
       const carried = mount.type === MountType.TMPFS ? deployedFiles(spec, mount.target) : undefined
       // Compose would create a missing directory, and the application would start without its data.
-      const hasData = mount.type === MountType.BIND && isData(mount) && task.nodeId !== ''
+      const hasData = isDataPath(claimOf(mount)) && task.nodeId !== ''
       if (!carried) return hasData ? { ...mount, bindMustExist: true } : mount
       for (const config of carried.configs) inDirectories.add(config)
       return this.#addTree(replica, mount, carried.configs)

@@ -1,8 +1,9 @@
 // Names the exact images that a service runs, because a tag may refer to another version by now.
 import { type ContainerSpec, MountType, type Service } from '../../../proto/index.ts'
-import { mountedImageSpec, referenceOf, versionOf } from '../../docker/images/version.ts'
-import { builtImagesOf } from '../../model/built-images.ts'
-import { withStepImages } from '../../model/pre-start.ts'
+import { referenceOf } from '../../docker/images/reference.ts'
+import { mountedImageSpec, versionOf } from '../../docker/images/version.ts'
+import { builtImagesOf } from '../../image/built-images.ts'
+import { withStepImages } from '../../release/pre-start.ts'
 import { repositoryOf } from '../../spec/image.ts'
 
 /** An image that no registry provides. */

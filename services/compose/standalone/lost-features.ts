@@ -1,15 +1,16 @@
 // Lists what the cluster does for a stack, and Compose will not.
 import { MountType } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { backupsOf } from '../../model/backup-destinations.ts'
-import { volumeOfMount } from '../../model/bound-volume.ts'
-import { writableCopies } from '../../model/carried-files.ts'
-import { nameOf } from '../../model/object-names.ts'
-import { desiredReplicas, isGlobal, isJob } from '../../model/service.ts'
+import { backupsOf } from '../../backup/destinations.ts'
+import { volumeOfMount } from '../../data/bound-volume.ts'
+import { writableCopies } from '../../project/carried-files.ts'
+import { nameOf } from '../../kinds/object-names.ts'
+import { desiredReplicas, isGlobal, isJob } from '../../service/service.ts'
 import type { ComposeSections } from '../write/compose-text.ts'
 import { pruned } from '../write/values.ts'
 import type { ExportedReplica, StackSnapshot } from './replicas.ts'
 import { hasAddressRange } from './service.ts'
+import { isManual } from '../../schedule/manual.ts'
 
 /** The `x-skein` keys that have a sentence of their own. */
 const EXPLAINED = new Set(['routes', 'schedule', 'before', 'after'])
@@ -78,7 +79,8 @@ function ofSettings({ spec, key }: ExportedReplica, extensions: readonly string[
     routes.length > 0 &&
       `nothing serves its routes (${addresses.join(', ')}), applies their access rules or renews their certificates. Add a reverse proxy.`,
     schedule
-      ? `the schedule "${schedule.cron}" (${schedule.timeZone || 'UTC'}) does not run. Let cron run: ${run}`
+      ? !isManual(schedule) &&
+        `the schedule "${schedule.cron}" (${schedule.timeZone || 'UTC'}) does not run. Let cron run: ${run}`
       : isJob(spec) && 'the job runs with every "docker compose up".',
     ...(['before', 'after'] as const).map(kind => {
       const command = spec.rollout?.[kind]?.command.map(shellQuote).join(' ')

@@ -1,7 +1,7 @@
 // Turns a stack into a project that Docker Compose runs on one node. The specs are first reduced to
 // what one engine can run, and then written by the same exporter as the console's file.
 // @see docs/design/stacks.md#export
-import { HIDDEN } from '../../fields/field.ts'
+import { HIDDEN } from '../../permissions/field.ts'
 import { composeSections, yamlText } from '../write/compose-text.ts'
 import type { ComposeMapping } from '../write/values.ts'
 import { busiestNode, type DataItem, dataItems, volumeDeclaration } from './data.ts'

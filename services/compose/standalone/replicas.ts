@@ -12,12 +12,13 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { boundDirectory, volumeOfMount, withUnboundMounts } from '../../model/bound-volume.ts'
-import { isSystemPath, normalPath } from '../../model/host-path.ts'
-import { isAnonymousMount, keptVolumesOf } from '../../model/kept-volumes.ts'
-import { nameOf, specName } from '../../model/object-names.ts'
-import { desiredReplicas } from '../../model/service.ts'
-import { byAge } from '../../model/task.ts'
+import { claimsOfMounts, type DataClaim } from '../../data/claims.ts'
+import { boundDirectory, withUnboundMounts } from '../../data/bound-volume.ts'
+import { isSystemPath, normalPath } from '../../data/host-path.ts'
+import { isAnonymousMount, keptVolumesOf } from '../../data/kept-volumes.ts'
+import { nameOf, specName } from '../../kinds/object-names.ts'
+import { desiredReplicas } from '../../service/service.ts'
+import { byAge } from '../../task/task.ts'
 import { expandTask, hasStaticAddresses } from '../../template/expand.ts'
 import { ComposeKeyMap } from '../write/names.ts'
 import type { ExportedStack } from '../write/stack-objects.ts'
@@ -143,17 +144,17 @@ function withNamedVolume(
 function hasSeparateCopies(slots: readonly Slot[], { volumes }: StackSnapshot): boolean {
   const [first, second] = slots.map(({ container }) => container.mounts)
   const isSpread = new Set(slots.map(({ task }) => task.nodeId)).size > 1
-  return (first ?? []).some(mount => {
-    if (mount.readOnly || !second?.some(({ source }) => source === mount.source)) return false
+  return claimsOfMounts(first ?? []).some(claim => {
+    const { name, writes, mount } = claim
+    if (!writes || !second?.some(({ source }) => source === mount.source)) return false
     if (mount.volumeShared !== undefined) return !mount.volumeShared
-    const name = volumeOfMount(mount)?.name
-    if (name === undefined) return mount.type === MountType.BIND && isSpread && isData(mount)
+    if (name === '') return isSpread && isDataPath(claim)
     const copies = volumes.find(volume => nameOf(volume) === name)?.copies ?? []
     return copies.some(({ owner }) => owner !== '')
   })
 }
 
-/** Whether a bind mount refers to an application's files rather than to a part of every host. */
-export function isData({ source }: Mount): boolean {
-  return !isSystemPath(normalPath(source))
+/** Whether the claim is for an application's files on the host, rather than a part of every host. */
+export function isDataPath(claim: DataClaim | undefined): boolean {
+  return claim !== undefined && claim.path !== '' && !isSystemPath(claim.path)
 }

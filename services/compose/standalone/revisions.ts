@@ -2,10 +2,10 @@
 // of the revision that does not work.
 import type { Service } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { displayName } from '../../model/object-names.ts'
-import { rollbackAdvice, rollbackRisk } from '../../model/serving-text.ts'
-import { workingName } from '../../model/watch-text.ts'
-import { hasFailedRevision, workingService } from '../../model/working-revision.ts'
+import { displayName } from '../../kinds/object-names.ts'
+import { rollbackAdvice, rollbackRisk } from '../../release/serving-text.ts'
+import { workingName } from '../../release/watch-text.ts'
+import { hasFailedRevision, workingService } from '../../release/working-revision.ts'
 import type { StackSnapshot } from './replicas.ts'
 
 /** @throws StatusError FailedPrecondition if the working revision may no longer fit the data */

@@ -5,13 +5,14 @@ import {
   RestartCondition,
   type ServiceSpec,
 } from '../../../proto/index.ts'
-import { joiningMode, serviceOfMode } from '../../model/joined.ts'
-import { specName } from '../../model/object-names.ts'
-import { isJob } from '../../model/service.ts'
+import { joiningMode, serviceOfMode } from '../../service/joined.ts'
+import { specName } from '../../kinds/object-names.ts'
+import { isJob } from '../../service/service.ts'
 import { addressFor, ipv6AddressFor } from '../../template/expand.ts'
 import { serviceName } from '../stack.ts'
 import type { ComposeMapping } from '../write/values.ts'
 import type { ExportedReplica } from './replicas.ts'
+import { isManual } from '../../schedule/manual.ts'
 
 export function engineSpec(
   stack: string,
@@ -105,7 +106,7 @@ export function engineKeys(
     deploy: { replicas: count === 1 ? undefined : count, labels, resources },
     restart: restartOf(spec),
     // Otherwise, every `docker compose up` would run the job.
-    profiles: spec.schedule ? ['scheduled'] : undefined,
+    profiles: spec.schedule ? [isManual(spec.schedule) ? 'manual' : 'scheduled'] : undefined,
   }
 }
 

@@ -12,8 +12,8 @@ import {
   type StackBackupSettings,
   type Volume,
 } from '../../../proto/index.ts'
-import { nameOf, specName } from '../../model/object-names.ts'
-import { policyOf } from '../../model/volume-policy.ts'
+import { nameOf, specName } from '../../kinds/object-names.ts'
+import { policyOf } from '../../backup/volume-policy.ts'
 import { hasKeptOrder } from '../../spec/default-order.ts'
 import { plainValue } from '../file/plain-value.ts'
 import { writeCheckpoint, writeExclude } from '../x-skein/checkpoint.ts'
@@ -24,7 +24,7 @@ import { PayloadDeclarations } from './payloads.ts'
 import { serviceSection } from './service.ts'
 import { type ComposeMapping, escaped, pruned } from './values.ts'
 import { certificateSecrets } from '../../routes/claims.ts'
-import { backupsOf } from '../../model/backup-destinations.ts'
+import { backupsOf } from '../../backup/destinations.ts'
 
 /**
  * The objects that the exported services refer to, plus any other secrets and configs in their

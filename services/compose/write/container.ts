@@ -2,7 +2,7 @@
 import type { ContainerSpec, FileTarget } from '../../../proto/index.ts'
 import type { FieldName, ContainerFieldValue } from '../../container/fields.ts'
 import { visitFields } from '../../container/walk.ts'
-import { joiningMode, serviceOfMode } from '../../model/joined.ts'
+import { joiningMode, serviceOfMode } from '../../service/joined.ts'
 import { formatDuration } from '../../resource/parse.ts'
 import { FILE_MODE, STOP_GRACE_MS } from '../../spec/defaults.ts'
 import { unescaped } from '../reader/templates.ts'

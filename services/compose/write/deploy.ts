@@ -7,14 +7,15 @@ import {
   UpdateOrder,
 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { CONDITIONS, FAILURE_ACTIONS, UPDATE_ORDERS } from '../../docker/swarm/enum-names.ts'
-import { isJob, modeName } from '../../model/service.ts'
-import { formatDuration } from '../../resource/parse.ts'
+import { isJob, modeName } from '../../service/service.ts'
 import { hasDefaultOrder, isExplicitStopFirst, suitsStartFirst } from '../../spec/default-order.ts'
 import { hasDefaultMonitor } from '../../spec/default-monitor.ts'
-import { withoutCompletion } from '../../model/completion.ts'
+import { withoutCompletion } from '../../task/completion.ts'
 import { defaultUpdate, taskWithDefaults } from '../../spec/defaults.ts'
-import { duration, section, type ComposeMapping } from './values.ts'
+import { section, type ComposeMapping } from './values.ts'
+import { composeFields } from '../../spec/field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS, UPDATE_FIELDS } from '../../spec/service-fields.ts'
+import { isSealConstraint } from '../../seal/constraint.ts'
 
 /**
  * Builds a service's `deploy:` section.
@@ -34,36 +35,30 @@ export function deploySection(
     replicas: replicasOf(spec),
     endpoint_mode: spec.endpoint?.mode === EndpointMode.DNSRR ? 'dnsrr' : undefined,
     placement: placementSection(placement),
-    restart_policy: isDefaultRestart ? undefined : restartPolicy(restart),
+    restart_policy: isDefaultRestart ? undefined : composeFields(RESTART_FIELDS, restart),
     // Writing a stop-first that the user did not set would make drains follow it.
     update_config: updateConfig(spec.update, spec, isExplicitStopFirst(spec.update)),
     // A stored rollback config does not show who set its order, and another cluster might differ.
-    rollback_config: updateConfig(spec.rollback, spec, suitsStartFirst(spec)),
+    rollback_config: updateConfig(
+      spec.rollback,
+      spec,
+      suitsStartFirst(spec) || spec.update?.order === UpdateOrder.START_FIRST,
+    ),
   }
 }
 
 function placementSection(placement: TaskSpec['placement']): unknown {
   if (!placement) return undefined
   return section({
-    constraints: placement.constraints,
+    constraints: placement.constraints.filter(text => !isSealConstraint(text)),
     preferences: placement.preferences.map(({ spread }) => ({ spread })),
-    max_replicas_per_node: placement.maxReplicasPerNode || undefined,
+    ...composeFields(PLACEMENT_FIELDS, placement),
   })
 }
 
 function replicasOf(spec: ServiceSpec): number | undefined {
   if (spec.mode === 'replicated') return spec.replicated.replicas
   return spec.mode === 'replicatedJob' ? spec.replicatedJob.totalCompletions : undefined
-}
-
-function restartPolicy(policy: TaskSpec['restart']): ComposeMapping | undefined {
-  if (!policy) return undefined
-  return {
-    condition: CONDITIONS[policy.condition],
-    delay: formatDuration(policy.delayMs),
-    max_attempts: policy.maxAttempts || undefined,
-    window: duration(policy.windowMs),
-  }
 }
 
 function updateConfig(
@@ -77,12 +72,8 @@ function updateConfig(
   const isDefault = isOpen && equal(config, { ...defaultUpdate(), order, defaultOrder })
   // Jobs have no default update config, so a job's update config is always written.
   if (isDefault && !isJob(spec)) return undefined
-  return {
-    parallelism: config.parallelism,
-    delay: formatDuration(config.delayMs),
-    failure_action: FAILURE_ACTIONS[config.failureAction],
-    monitor: hasDefaultMonitor(config) ? undefined : formatDuration(config.monitorMs),
-    max_failure_ratio: config.maxFailureRatio || undefined,
-    order: isOpen ? undefined : UPDATE_ORDERS[order],
-  }
+  return composeFields(UPDATE_FIELDS, config, {
+    ...(hasDefaultMonitor(config) && { monitorMs: undefined }),
+    ...(isOpen && { order: undefined }),
+  })
 }

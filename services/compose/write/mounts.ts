@@ -1,6 +1,6 @@
 // Builds the `volumes:` and `tmpfs:` sections of an exported service.
 import { type Mount, MountType } from '../../../proto/index.ts'
-import { MOUNT_TYPES } from '../../model/enum-names.ts'
+import { MOUNT_TYPES } from '../../kinds/enum-names.ts'
 import { volumeName } from '../x-skein/volumes.ts'
 import type { ComposeKeyMap } from './names.ts'
 import { explicit, octal, type ComposeMapping } from './values.ts'

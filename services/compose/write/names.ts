@@ -1,5 +1,5 @@
 import { MountType, type Network, type ServiceSpec } from '../../../proto/index.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import { serviceName } from '../stack.ts'
 import type { ComposeMapping } from './values.ts'
 import { certificateSecrets } from '../../routes/claims.ts'

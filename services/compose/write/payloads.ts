@@ -1,6 +1,6 @@
 // Builds the top-level secrets or configs of an exported file.
 import type { Config, Secret } from '../../../proto/index.ts'
-import { nameOf } from '../../model/object-names.ts'
+import { nameOf } from '../../kinds/object-names.ts'
 import { SOURCE_LABEL, STACK_LABEL } from '../stack.ts'
 import type { ComposeKeyMap } from './names.ts'
 import { userMap, type ComposeMapping } from './values.ts'

@@ -1,6 +1,6 @@
 import { type Port, PublishMode, type ServiceSpec, type TaskSpec } from '../../../proto/index.ts'
 import { CLIENT_IPS, protocolName, publishModeName } from '../../format/ports.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import { DEFAULT_NETWORK } from '../objects/networks.ts'
 import { isPinOf } from '../request/pinned.ts'
 import { dependencies } from '../service/dependencies.ts'

@@ -1,10 +1,10 @@
 import type { CallsOf } from '../../../proto/handlers.ts'
 import type { Service } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { nameOf } from '../../model/object-names.ts'
+import { nameOf } from '../../kinds/object-names.ts'
 import { STACK_LABEL } from '../stack.ts'
 import type { ComposeExportObjects } from './compose-text.ts'
-import { declaredBackupSettings } from '../../model/stack-backup.ts'
+import { declaredBackupSettings } from '../../backup/stack-backup.ts'
 
 type Lists = `list${'Services' | 'Networks' | 'Secrets' | 'Configs' | 'Stacks' | 'Volumes'}`
 

@@ -10,10 +10,10 @@ import {
   v1,
   type Volume,
 } from '../../../proto/index.ts'
-import { PATH_LABEL, volumeOfMount } from '../../model/bound-volume.ts'
-import { KEEP_MAX } from '../../model/checkpoint.ts'
-import { nameOf, specName } from '../../model/object-names.ts'
-import { projectPathName } from '../../model/project-path.ts'
+import { PATH_LABEL, volumeOfMount } from '../../data/bound-volume.ts'
+import { KEEP_MAX } from '../../data/checkpoint.ts'
+import { nameOf, specName } from '../../kinds/object-names.ts'
+import { projectPathName } from '../../project/project-path.ts'
 import type { ComposeContext } from '../context.ts'
 import { keys } from '../key-support.ts'
 import { containerPath, projectDirectory, resolvePath } from '../reader/path.ts'

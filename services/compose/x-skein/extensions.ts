@@ -10,20 +10,20 @@ import { autoscale } from './autoscale.ts'
 import { canary } from './canary.ts'
 import { bundles, directories, writableConfigs } from './carried-files.ts'
 import { allowCiphertext } from './ciphertext.ts'
-import { drainWait } from './drain-wait.ts'
 import type { ComposeExtension } from './extension.ts'
 import { after, before } from './hooks.ts'
 import { maxConcurrent } from './max-concurrent.ts'
 import { placementStrategy } from './placement-strategy.ts'
-import { priority } from './priority.ts'
 import { rebalance } from './rebalance.ts'
 import { routes } from './routes.ts'
 import { schedule } from './schedule.ts'
 import { volumes } from './volumes.ts'
 import { waitLimit } from './wait-limit.ts'
 import { group } from './group.ts'
+import { composeFields, fieldsOf } from '../../spec/field-table.ts'
+import { SERVICE_FIELDS } from '../../spec/service-fields.ts'
 
-export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
+const CUSTOM: Readonly<Record<string, ComposeExtension>> = {
   addresses,
   after,
   allow_ciphertext: allowCiphertext,
@@ -32,11 +32,9 @@ export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   bundles,
   canary,
   directories,
-  drain_wait: drainWait,
   group,
   max_concurrent: maxConcurrent,
   placement_strategy: placementStrategy,
-  priority,
   rebalance,
   routes,
   schedule,
@@ -44,6 +42,21 @@ export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = {
   wait_limit: waitLimit,
   writable_configs: writableConfigs,
 }
+
+/** The keys of the service's scalar fields. */
+const SCALARS = fieldsOf(SERVICE_FIELDS).flatMap(([name, { kind, compose }]) => {
+  if (compose === undefined) return []
+  const extension: ComposeExtension = {
+    read: (value, spec) => ({ ...spec, [name]: kind.compose?.(value) }),
+    write: spec => composeFields(SERVICE_FIELDS, spec)[compose],
+  }
+  return [[compose, extension] as const]
+})
+
+/** In alphabetical order, in which the keys are read and written. */
+export const EXTENSIONS: Readonly<Record<string, ComposeExtension>> = Object.fromEntries(
+  [...Object.entries(CUSTOM), ...SCALARS].toSorted(([a], [b]) => (a < b ? -1 : 1)),
+)
 
 export const EXTENSION_KEYS = keys(Object.keys(EXTENSIONS).join(' '))
 

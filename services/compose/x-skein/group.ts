@@ -4,7 +4,7 @@ import {
   GROUP_LIMIT_MAX,
   GROUP_NAME,
   NO_GROUP,
-} from '../../model/group-settings.ts'
+} from '../../group/settings.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeExtension } from './extension.ts'

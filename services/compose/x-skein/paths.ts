@@ -1,5 +1,5 @@
 // The top-level `x-skein.paths` section, which overrides how a deploy treats a relative path.
-import { projectPathName } from '../../model/project-path.ts'
+import { projectPathName } from '../../project/project-path.ts'
 import type { ComposeContext } from '../context.ts'
 import { PATH_EXTRA } from '../keys.ts'
 import { projectDirectory, resolvePath } from '../reader/path.ts'

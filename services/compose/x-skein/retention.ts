@@ -4,7 +4,7 @@ import {
   RETENTION_PERIODS,
   type RetentionSettings,
   retentionSettings,
-} from '../../model/retention.ts'
+} from '../../backup/retention.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import type { ComposeMapping } from '../write/values.ts'

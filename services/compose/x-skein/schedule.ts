@@ -1,11 +1,12 @@
-import { CatchUp, Overlap, type ServiceSpecInit } from '../../../proto/index.ts'
-import { CATCH_UPS, OVERLAPS } from '../../schedule/enum-names.ts'
+import type { ServiceSpecInit } from '../../../proto/index.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
-import { duration } from '../write/values.ts'
 import type { ComposeExtension } from './extension.ts'
+import { composeFields, composeKeys, readComposeFields } from '../../spec/field-table.ts'
+import { SCHEDULE_FIELDS } from '../../spec/service-fields.ts'
+import { explicit } from '../write/values.ts'
 
-const KEYS = keys('cron timezone overlap catch_up deadline')
+const KEYS = keys(`${composeKeys(SCHEDULE_FIELDS)} manual`)
 
 /**
  * A job's schedule: either a cron expression, or a mapping with the expression and additional
@@ -14,27 +15,20 @@ const KEYS = keys('cron timezone overlap catch_up deadline')
 export const schedule: ComposeExtension = {
   keys: { schedule: KEYS },
   read: (value, spec) => ({ ...spec, schedule: scheduleOf(value) }),
-  write({ schedule }) {
-    if (!schedule) return undefined
-    const { cron, timeZone, overlap, catchUp, deadlineMs } = schedule
-    return {
-      cron,
-      timezone: timeZone,
-      overlap: overlap === 0 ? undefined : OVERLAPS[overlap],
-      catch_up: catchUp === 0 ? undefined : CATCH_UPS[catchUp],
-      deadline: duration(deadlineMs),
-    }
-  },
+  write: ({ schedule }) =>
+    schedule && {
+      ...composeFields(SCHEDULE_FIELDS, schedule),
+      manual: schedule.scheduledOnly ? explicit(false) : undefined,
+    },
 }
 
 function scheduleOf(value: ComposeReader): NonNullable<ServiceSpecInit['schedule']> {
   if (!value.isMap) return { cron: value.text() }
   value.only(KEYS)
+  if (value.get('cron') === undefined) value.fail('"cron" is required')
+  const isScheduledOnly = value.get('manual')?.boolean() === false
   return {
-    cron: value.get('cron')?.text() ?? value.fail('"cron" is required'),
-    timeZone: value.get('timezone')?.text() ?? '',
-    overlap: value.get('overlap')?.word(OVERLAPS) ?? Overlap.OVERLAP_SKIP,
-    catchUp: value.get('catch_up')?.word(CATCH_UPS) ?? CatchUp.CATCH_UP_NONE,
-    deadlineMs: value.get('deadline')?.durationMs() ?? 0,
+    ...readComposeFields(SCHEDULE_FIELDS, value),
+    ...(isScheduledOnly && { scheduledOnly: true }),
   }
 }

@@ -2,13 +2,13 @@
 // failover, and the top-level `x-skein.backup`, which backs up the whole stack.
 import { make } from '../../../proto/codec.ts'
 import { type StackBackupSettings, v1, type VolumeBackup } from '../../../proto/index.ts'
-import type { VolumePolicy } from '../../model/volume-policy.ts'
+import type { VolumePolicy } from '../../backup/volume-policy.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { duration, type ComposeMapping } from '../write/values.ts'
 import { positiveMs, readRetention, writeRetention } from './retention.ts'
-import { backupsOf } from '../../model/backup-destinations.ts'
-import { backupMode } from '../../model/backup-mode.ts'
+import { backupsOf } from '../../backup/destinations.ts'
+import { backupMode } from '../../backup/mode.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { readExclude, type ReadFile } from './checkpoint.ts'
 

@@ -1,12 +1,13 @@
 import { type Mount, type MountInit, MountType, VolumeLocality } from '../../../proto/index.ts'
 import { LOCALITIES } from '../../docker/swarm/enum-names.ts'
-import { normalPath } from '../../model/host-path.ts'
+import { normalPath } from '../../data/host-path.ts'
 import { isTemplate } from '../../template/parser.ts'
 import { keys } from '../key-support.ts'
 import type { ComposeReader } from '../reader/reader.ts'
 import { mountsOf, withContainer } from '../stack.ts'
 import { explicit, pruned } from '../write/values.ts'
 import type { ComposeExtension } from './extension.ts'
+import { resolvePath } from '../reader/path.ts'
 
 const KEYS = keys('per_slot locality exclusive shared')
 const PATH_KEYS = keys('locality shared')
@@ -27,7 +28,8 @@ export const volumes: ComposeExtension = {
       value
         .entries()
         .map(([key, settings]) => [
-          key.startsWith('/') ? normalPath(key) : context.volumes.get(key)?.name,
+          context.volumes.get(key)?.name ??
+            (/^[./~]/.test(key) ? resolvePath(key, context.options, settings) : undefined),
           { key, settings },
         ]),
     )

@@ -3,6 +3,7 @@
 // `inspect` to show.
 import { asObject } from '../../../runtime/json.ts'
 import type { StandaloneContainerSpec } from '../../../proto/index.ts'
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { equal } from '../../../runtime/equal.ts'
 import type { Json } from '../json.ts'
 
@@ -42,5 +43,5 @@ function differing(requested: Json, given: Json): Json {
 }
 
 function parsed(bytes: Uint8Array): Json {
-  return bytes.length === 0 ? {} : asObject(JSON.parse(new TextDecoder().decode(bytes)))
+  return bytes.length === 0 ? {} : asObject(JSON.parse(decodeUtf8(bytes)))
 }

@@ -2,9 +2,9 @@
 import { posix } from 'node:path'
 import type { Task } from '../../../proto/index.ts'
 import { asObject, tryParseJson } from '../../../runtime/json.ts'
-import { isWithin, normalPath } from '../../model/host-path.ts'
+import { isWithin, normalPath } from '../../data/host-path.ts'
 import { fromBody } from './run-body.ts'
-import { runTargets } from './run-volumes.ts'
+import { runTargets } from './run-mounts.ts'
 
 /** Each file takes one request to the engine. */
 export const FILES_MAX = 200

@@ -1,7 +1,7 @@
 import { asObject, asString } from '../../../runtime/json.ts'
 import type { Node, Port, StandaloneContainer, Task } from '../../../proto/index.ts'
 import { protocolName } from '../../format/ports.ts'
-import { nodeAddress } from '../../model/node.ts'
+import { nodeAddress } from '../../node/node.ts'
 import {
   requestedEndpoint,
   containerEndpoints,

@@ -2,7 +2,7 @@
 // Skein's labels. Clients expect Swarm's labels on service containers, and only user-defined labels
 // on other containers.
 import type { Task } from '../../../proto/index.ts'
-import { containerName, isStandalone } from '../../model/task.ts'
+import { containerName, isStandalone } from '../../task/task.ts'
 import { DockerFilters } from '../filters.ts'
 
 export type ContainerLabels = Readonly<Record<string, string>>

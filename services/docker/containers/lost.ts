@@ -8,7 +8,7 @@ import {
   type Task,
   v1,
 } from '../../../proto/index.ts'
-import { nodeName } from '../../model/object-names.ts'
+import { nodeName } from '../../kinds/object-names.ts'
 import { type Json, timestamp } from '../json.ts'
 import { inspectedContainer, type ContainerInspectContext } from './inspect.ts'
 import { labelsOfTask } from './labels.ts'

@@ -3,8 +3,8 @@
 // and attach extra networks; for example, a container with published ports is also on the ingress
 // network.
 import type { Network, NetworkAttachmentSpec, Task } from '../../../proto/index.ts'
-import { specName } from '../../model/object-names.ts'
-import { isStandalone } from '../../model/task.ts'
+import { specName } from '../../kinds/object-names.ts'
+import { isStandalone } from '../../task/task.ts'
 import { localNetworkName } from '../../net/local.ts'
 import { type Json, omitEmpty } from '../json.ts'
 

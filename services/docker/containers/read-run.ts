@@ -8,10 +8,9 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import type { BindMount } from '../../model/host-path.ts'
+import type { BindMount } from '../../data/host-path.ts'
 import { invalidField } from '../fields.ts'
 import { readRestartPolicy } from './restart-policy.ts'
-import { runBinds } from './run-binds.ts'
 import {
   countOf,
   integerOf,
@@ -22,8 +21,8 @@ import {
   textsOf,
   normalizeCreateBody,
 } from './run-body.ts'
+import { runBinds, runVolumes } from './run-mounts.ts'
 import { exposedOf, publishedPorts } from './run-ports.ts'
-import { runVolumes } from './run-volumes.ts'
 
 /** A client's request to create a container. */
 export interface RunRequest {
@@ -97,7 +96,7 @@ export function readRun(given: unknown): RunRequest {
       HostConfig: { ...host, ...(isOfCluster && { Links: null }) },
     },
     constraints: constraintsOf(body).map(constraintOf),
-    volumes: runVolumes(host).map(({ name }) => name),
+    volumes: runVolumes(host).map(({ source }) => source),
     binds: runBinds(host),
     beside: [
       ...textsOf(host, 'VolumesFrom').map(each => each.split(':')[0] ?? ''),

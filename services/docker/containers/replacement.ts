@@ -2,7 +2,7 @@
 import type { StandaloneContainer, StandaloneContainerSpec } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import { type Json, omitEmpty } from '../json.ts'
 
 /** @throws StatusError FailedPrecondition */

@@ -1,7 +1,7 @@
 import { type Node, type Port, type Task, TaskState } from '../../../proto/index.ts'
 import { humanDuration } from '../../format/duration.ts'
-import { nodeName } from '../../model/object-names.ts'
-import { containerName, isStandalone, isTerminal, observedState } from '../../model/task.ts'
+import { nodeName } from '../../kinds/object-names.ts'
+import { containerName, isStandalone, isTerminal, observedState } from '../../task/task.ts'
 import { protocolName } from '../../format/ports.ts'
 import { type ContainerLabels, labelsOfTask, shownLabels } from './labels.ts'
 import {

@@ -1,7 +1,8 @@
 // Typed accessors for the JSON fields of a container create body.
+import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { isObject } from '../../../runtime/json.ts'
-import { CONTAINER_CREATE } from '../../fields/docker-container.ts'
-import { canonical } from '../../fields/docker-field.ts'
+import { CONTAINER_CREATE } from '../../permissions/docker-container.ts'
+import { canonical } from '../../permissions/docker-field.ts'
 import { invalidField } from '../fields.ts'
 
 export type CreateBodyObject = Readonly<Record<string, unknown>>
@@ -26,7 +27,7 @@ export function fromBody<T>(
   read: (body: CreateBodyObject) => T,
 ): T {
   try {
-    return read(normalizeCreateBody(JSON.parse(new TextDecoder().decode(config))))
+    return read(normalizeCreateBody(JSON.parse(decodeUtf8(config))))
   } catch {
     return fallback
   }

@@ -1,11 +1,11 @@
 // Compares images by content. Graph drivers derive an image ID from the image's configuration,
 // while the containerd store derives it from the manifest, so the same image has two IDs in a
 // cluster that uses both. This module performs no I/O.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Node } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { type ImagePlatform, platformOf } from '../../model/platform.ts'
-import { normalPath } from '../../model/host-path.ts'
+import { type ImagePlatform, platformOf } from '../../image/platform.ts'
+import { normalPath } from '../../data/host-path.ts'
 
 /** Docker Engine's classic storage drivers. Any other driver is a containerd snapshotter. */
 const GRAPH_DRIVERS = new Set([
@@ -87,22 +87,22 @@ export function contentOf(image: InspectedImage): string {
   if (!RootFS || (!RootFS.Layers?.length && !image.Created)) return ''
   const config = CONFIG.map(key => plain(Config?.[key]))
   const contentFields = [image.Created ?? '', Os, Architecture, RootFS.Layers ?? [], config]
-  const hash = createHash('sha256').update(JSON.stringify(contentFields)).digest('hex')
-  return `${createdAt(image.Created)}-${hash}`
+  const digest = hash('sha256', JSON.stringify(contentFields))
+  return `${createdAt(image.Created)}-${digest}`
 }
 
 /**
  * Like contentOf(), but also covers the health check. It identifies copies of a registry image,
  * because an image that only adds a HEALTHCHECK instruction must not be accepted for a digest.
- * contentOf() cannot be extended, because stored specs and earlier releases use its results.
+ * contentOf() cannot be extended, because stored specs and other nodes use its results.
  */
 export function exactContentOf(image: InspectedImage): string {
   if (image.Fingerprints) return image.Fingerprints.Exact
   const content = contentOf(image)
   if (content === '') return ''
   const fields = [content, plain(image.Config?.['Healthcheck']), plain(image.Config?.['Shell'])]
-  const hash = createHash('sha256').update(JSON.stringify(fields)).digest('hex')
-  return `${createdAt(image.Created)}-${hash}`
+  const digest = hash('sha256', JSON.stringify(fields))
+  return `${createdAt(image.Created)}-${digest}`
 }
 
 /** Returns a build's fingerprint. Engines before 25 omit a health check's start interval. */

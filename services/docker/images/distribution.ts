@@ -1,5 +1,5 @@
 import { asObject } from '../../../runtime/json.ts'
-import { platformOf, platformText } from '../../model/platform.ts'
+import { platformOf, platformText } from '../../image/platform.ts'
 
 /** Maximum number of platforms. A longer list is treated as unknown, because specs store it. */
 const PLATFORMS_MAX = 32

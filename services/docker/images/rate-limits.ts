@@ -1,7 +1,7 @@
 // Avoids tag lookups that count as pulls, and pauses a node's requests to a registry that has
 // responded with 429 Too Many Requests.
 // @see docs/design/images.md#rate-limits
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { Backoff } from '../../../runtime/backoff.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { BoundedMap } from '../../../runtime/collections.ts'
@@ -83,7 +83,7 @@ export class RegistryRateLimits {
    */
   async run<T>(request: RegistryRequest, call: () => Promise<T>): Promise<T> {
     const { clock } = this.#deps
-    const account = createHash('sha256').update(request.auth).digest('hex')
+    const account = hash('sha256', request.auth)
     const key = `${registryName(request.image)} ${account}`
     for (let limit = this.#limits.get(key); limit?.pending; limit = this.#limits.get(key))
       await limit.pending

@@ -11,7 +11,7 @@ import {
   isImage,
   mayMatchContent,
 } from './content.ts'
-import { stepImagesOf } from '../../model/pre-start.ts'
+import { stepImagesOf } from '../../release/pre-start.ts'
 
 const LIST_ATTEMPTS = 3
 
@@ -67,13 +67,6 @@ export function mountedImageSpecs(
     ...mounted.map(({ source }) => source),
     ...stepImagesOf(container).map(({ name }) => name),
   ].map(image => mountedImageSpec(container, image))
-}
-
-/** Returns the key under which the spec's image is stored in `Service.images`. */
-export function referenceOf(container: ContainerSpec | null | undefined): string {
-  const { image = '', imageDigest = '', imageId = '' } = container ?? {}
-  const suffix = imageDigest || imageId
-  return suffix === '' ? image : `${image}@${suffix}`
 }
 
 /**

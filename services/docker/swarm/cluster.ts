@@ -1,7 +1,7 @@
 import type { Cluster, ClusterSpec, RaftSpec } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { type JsonFieldReader, invalidField } from '../fields.ts'
-import { DEFAULT_SUBNET_SIZE } from '../../net/subnets.ts'
+import { addressPoolsOf, DEFAULT_SUBNET_SIZE } from '../../net/subnets.ts'
 import { type Json, metaOf, nanoseconds, omitEmpty } from '../json.ts'
 import { readDriver } from './read-objects.ts'
 
@@ -19,8 +19,6 @@ const RAFT = {
 /** Default durations, which are reported when the cluster spec does not set them. */
 const CERTIFICATE_MS = 90 * 24 * 3_600_000
 const HEARTBEAT_MS = 5_000
-/** The default address pool for networks. */
-const POOLS = ['10.0.0.0/8']
 export const DATA_PATH_PORT = 4790
 
 /**
@@ -35,7 +33,7 @@ export function clusterObject(cluster: Cluster): Json {
     Spec: clusterSpecObject(spec),
     TLSInfo: omitEmpty({ TrustRoot: rootCa?.certificatePem }),
     RootRotationInProgress: (rootCa?.nextCertificatePem ?? '') !== '',
-    DefaultAddrPool: spec?.defaultAddressPools.length ? spec.defaultAddressPools : POOLS,
+    DefaultAddrPool: addressPoolsOf(spec),
     SubnetSize: spec?.defaultSubnetSize || DEFAULT_SUBNET_SIZE,
     DataPathPort: spec?.dataPathPort || DATA_PATH_PORT,
   }

@@ -6,8 +6,8 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { volumeOfMount } from '../../model/bound-volume.ts'
-import { MOUNT_TYPES } from '../../model/enum-names.ts'
+import { volumeOfMount } from '../../data/bound-volume.ts'
+import { MOUNT_TYPES } from '../../kinds/enum-names.ts'
 import type { JsonFieldReader } from '../fields.ts'
 import { LOCALITIES } from './enum-names.ts'
 

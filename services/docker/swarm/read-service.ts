@@ -1,6 +1,5 @@
 import type { Port, ServiceSpec, ServiceSpecInit } from '../../../proto/index.ts'
 import { CLIENT_IPS, PROTOCOLS, PUBLISH_MODES } from '../../format/ports.ts'
-import { CATCH_UPS, OVERLAPS } from '../../schedule/enum-names.ts'
 import { withUpdateConfigs } from '../../spec/default-order.ts'
 import { withDefaults } from '../../spec/defaults.ts'
 import { equal } from '../../../runtime/equal.ts'
@@ -12,6 +11,8 @@ import { serviceSpecObject } from './write-service.ts'
 import { taskSpecObject } from './write-task.ts'
 import { ENDPOINT_MODES } from './enum-names.ts'
 import { readRoute } from './routes.ts'
+import { readDockerFields } from '../../spec/field-table.ts'
+import { SCHEDULE_FIELDS, SERVICE_FIELDS } from '../../spec/service-fields.ts'
 
 /** Query parameters that dockerode also copies into the body. */
 const QUERY = ['version', 'registryAuthFrom', 'rollback'] as const
@@ -49,8 +50,7 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
     explicitZeroWindow: task.restart?.windowMs === 0 || undefined,
     update: fields.object('UpdateConfig', given => readUpdate(given, before?.update)),
     rollback: fields.object('RollbackConfig', given => readUpdate(given, before?.rollback)),
-    drainWaitMs: fields.milliseconds('DrainWait') ?? before?.drainWaitMs,
-    priority: fields.optionalInteger('Priority') ?? before?.priority,
+    ...readDockerFields(SERVICE_FIELDS, fields, before),
     rebalance: fields.object('Rebalance', readRebalance) ?? before?.rebalance,
     autoscale: fields.object('Autoscale', readAutoscale) ?? before?.autoscale,
     rollout: withLabelledOrder(
@@ -58,7 +58,11 @@ function readSpec(fields: JsonFieldReader, before: ServiceSpec | null): ServiceS
       labels,
       before?.annotations?.labels,
     ),
-    schedule: fields.object('Schedule', readSchedule) ?? before?.schedule,
+    schedule:
+      fields.object('Schedule', given => ({
+        ...readDockerFields(SCHEDULE_FIELDS, given),
+        ...(before?.schedule?.scheduledOnly && { scheduledOnly: true }),
+      })) ?? before?.schedule,
     routes: fields.has('Routes') ? fields.objects('Routes', readRoute) : before?.routes,
     annotations: { name: fields.text('Name'), labels },
     ...readMode(fields),
@@ -83,20 +87,6 @@ function readAutoscale(given: JsonFieldReader): ServiceSpecInit['autoscale'] {
 
 function readRebalance(given: JsonFieldReader): ServiceSpecInit['rebalance'] {
   return { auto: given.flag('Auto'), maxMoves: given.count('MaxMoves') }
-}
-
-/**
- * Reads the schedule, which is a Skein extension. Docker clients omit it, in which case the current
- * schedule is preserved.
- */
-function readSchedule(given: JsonFieldReader): NonNullable<ServiceSpecInit['schedule']> {
-  return {
-    cron: given.text('Cron'),
-    timeZone: given.text('TimeZone'),
-    overlap: given.word('Overlap', OVERLAPS) ?? 0,
-    catchUp: given.word('CatchUp', CATCH_UPS) ?? 0,
-    deadlineMs: given.milliseconds('Deadline') ?? 0,
-  }
 }
 
 function withoutMode(spec: ServiceSpec | null): ServiceSpecInit {

@@ -8,13 +8,14 @@ import {
   type TaskSpecInit,
   v1,
 } from '../../../proto/index.ts'
-import { serviceOfMode } from '../../model/joined.ts'
+import { serviceOfMode } from '../../service/joined.ts'
 import { isIpv6Text } from '../../net/ipv6.ts'
 import { type JsonFieldReader, invalidField } from '../fields.ts'
 import { isEmpty } from '../json.ts'
 import { readContainer } from './read-container.ts'
-import { CONDITIONS, STRATEGIES } from './enum-names.ts'
 import { readDriver } from './read-objects.ts'
+import { readDockerFields } from '../../spec/field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS } from '../../spec/service-fields.ts'
 
 /**
  * Maps Docker Engine's predefined networks to network modes. Task specs list them like any other
@@ -64,13 +65,12 @@ export function readTask(
   )
   const { resources, pidsLimit } = fields.section('Resources', readResources)
   const restart = fields.object('RestartPolicy', given => {
-    const delay = given.duration('Delay')
-    const window = given.duration('Window')
+    // These keep their nanoseconds. A field is read only once, so the table then skips them.
+    const [delay, window] = [given.duration('Delay'), given.duration('Window')]
     return {
-      condition: given.word('Condition', CONDITIONS) ?? 0,
+      ...readDockerFields(RESTART_FIELDS, given, before?.restart),
       delayMs: delay?.ms,
       delayNs: delay?.ns,
-      maxAttempts: given.count('MaxAttempts'),
       windowMs: window?.ms,
       windowNs: window?.ns,
     }
@@ -140,7 +140,6 @@ function readPlacement(
   given: JsonFieldReader,
   before: Placement | null = null,
 ): TaskSpecInit['placement'] {
-  const strategy = given.word('Strategy', STRATEGIES)
   const read = {
     constraints: given.texts('Constraints'),
     preferences: given.objects('Preferences', preference => {
@@ -148,7 +147,7 @@ function readPlacement(
       if (spread === undefined) throw invalidField(preference.at('Spread'), 'is required')
       return { spread }
     }),
-    maxReplicasPerNode: given.count('MaxReplicas'),
+    ...readDockerFields(PLACEMENT_FIELDS, given, before),
     platforms: given
       .objects('Platforms', platform => ({
         architecture: platform.text('Architecture'),
@@ -157,12 +156,11 @@ function readPlacement(
       // Docker 28 includes the `unknown` platform of image attestations in the platform list.
       // Filter it out, because it is not a placement constraint.
       .filter(({ architecture, os }) => architecture !== 'unknown' && os !== 'unknown'),
-    ...(strategy !== undefined && { strategy }),
   }
   // An empty placement clears everything except the strategy, which the Docker API does not have.
   if (Object.values(read).every(isEmpty))
     return before?.strategy ? { strategy: before.strategy } : null
-  return { ...before, ...read }
+  return read
 }
 
 /**

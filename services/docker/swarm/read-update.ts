@@ -6,17 +6,18 @@ import { hasDefaultOrder, orderFields } from '../../spec/default-order.ts'
 import { hasDefaultMonitor, MONITOR_MS } from '../../spec/default-monitor.ts'
 import { monitorFields } from '../../spec/defaults.ts'
 import type { JsonFieldReader } from '../fields.ts'
-import { FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
 import { updateObject } from './write-service.ts'
+import { readDockerFields } from '../../spec/field-table.ts'
+import { UPDATE_FIELDS } from '../../spec/service-fields.ts'
 
 export function readUpdate(
   fields: JsonFieldReader,
   before: UpdateConfig | null | undefined,
 ): ServiceSpecInit['update'] {
-  const delay = fields.duration('Delay')
-  const monitor = fields.duration('Monitor')
-  const failureAction = fields.word('FailureAction', FAILURE_ACTIONS)
-  const order = fields.word('Order', UPDATE_ORDERS)
+  // These keep their nanoseconds. A field is read only once, so the table then skips them.
+  const [delay, monitor] = [fields.duration('Delay'), fields.duration('Monitor')]
+  const values = readDockerFields(UPDATE_FIELDS, fields, before)
+  const { failureAction, order } = values
   // With any --update-* flag, `docker service create` fills in the defaults of all other fields.
   const isComplete = failureAction !== undefined && order !== undefined
   const isFilledIn =
@@ -25,14 +26,12 @@ export function readUpdate(
   const mayBeDefault = isComplete && (monitor !== undefined || before?.monitorMs === 0)
   const { orderSet, ...orders } = orderFields(order)
   return {
-    parallelism: fields.count('Parallelism'),
+    ...values,
     delayMs: delay?.ms ?? 0,
     delayNs: delay?.ns ?? 0,
-    failureAction: failureAction ?? 0,
     // As in Docker, both an absent value and 0 mean the default.
     ...monitorFields(isFilledIn ? undefined : monitor?.ms || undefined),
     monitorNs: monitor?.ns ?? 0,
-    maxFailureRatio: fields.optionalNumber('MaxFailureRatio') ?? 0,
     ...orders,
     ...(orderSet && (!mayBeDefault || before?.orderSet) && { orderSet }),
   }

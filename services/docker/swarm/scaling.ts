@@ -2,9 +2,9 @@
 // send it back with every update, so the version that they read tells whether they changed it.
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
 import { asObject } from '../../../runtime/json.ts'
-import { DECISIONS_MAX } from '../../model/autoscale.ts'
-import { decisionReason } from '../../model/autoscale-text.ts'
-import { activeAutoscale, desiredReplicas } from '../../model/service.ts'
+import { DECISIONS_MAX } from '../../service/autoscale.ts'
+import { decisionReason } from '../../service/autoscale-text.ts'
+import { activeAutoscale, desiredReplicas } from '../../service/service.ts'
 import { type Json, timestamp } from '../json.ts'
 
 /** Returns the service with the count and the version that Docker clients see. */

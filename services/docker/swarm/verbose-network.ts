@@ -7,8 +7,8 @@ import {
   type Service,
   type Task,
 } from '../../../proto/index.ts'
-import { displayName, nodeName } from '../../model/object-names.ts'
-import { containerName, isTerminal, isDesired, observedState } from '../../model/task.ts'
+import { displayName, nodeName } from '../../kinds/object-names.ts'
+import { containerName, isTerminal, isDesired, observedState } from '../../task/task.ts'
 import type { Json } from '../json.ts'
 import { networkObject } from './write-network.ts'
 

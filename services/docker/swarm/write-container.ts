@@ -1,6 +1,6 @@
 import type { PreStartStep, ContainerSpec, Mount } from '../../../proto/index.ts'
 import { visitFields } from '../../container/walk.ts'
-import { MOUNT_TYPES } from '../../model/enum-names.ts'
+import { MOUNT_TYPES } from '../../kinds/enum-names.ts'
 import { type Json, omitEmpty, nanoseconds } from '../json.ts'
 import { writePrivileges } from './privileges.ts'
 

@@ -1,6 +1,6 @@
 import { make } from '../../../proto/codec.ts'
 import { type Network, type Task, v1 } from '../../../proto/index.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import {
   containerName,
   hasProcess,
@@ -8,7 +8,7 @@ import {
   isTerminal,
   isDesired,
   observedState,
-} from '../../model/task.ts'
+} from '../../task/task.ts'
 import { ipv6SubnetOf, prefixFor, subnetsOf } from '../../net/subnets.ts'
 import { type Json, metaOf, omitEmpty, timestamp } from '../json.ts'
 

@@ -1,11 +1,11 @@
 import type { GenericResource, Node, Resources, RootCa } from '../../../proto/index.ts'
-import { nodeAddress } from '../../model/node.ts'
+import { nodeAddress } from '../../node/node.ts'
 import {
   availabilityName,
   nodeStateName,
   reachabilityName,
   roleName,
-} from '../../model/enum-names.ts'
+} from '../../kinds/enum-names.ts'
 import { type Json, metaOf, omitEmpty } from '../json.ts'
 
 /**

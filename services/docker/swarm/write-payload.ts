@@ -1,5 +1,5 @@
 import type { Config, Secret } from '../../../proto/index.ts'
-import { specName } from '../../model/object-names.ts'
+import { specName } from '../../kinds/object-names.ts'
 import { type Json, metaOf } from '../json.ts'
 
 /** Converts a secret to Docker's JSON format, without its data. */

@@ -1,21 +1,21 @@
 import type {
   Autoscale,
   Endpoint,
-  Schedule,
   Service,
   ServiceSpec,
   UpdateConfig,
 } from '../../../proto/index.ts'
-import { specName } from '../../model/object-names.ts'
-import { updateStateName } from '../../model/enum-names.ts'
-import { CATCH_UPS, OVERLAPS } from '../../schedule/enum-names.ts'
-import { type Json, exactNanoseconds, metaOf, nanoseconds, omitEmpty, timestamp } from '../json.ts'
+import { specName } from '../../kinds/object-names.ts'
+import { updateStateName } from '../../kinds/enum-names.ts'
+import { type Json, exactNanoseconds, metaOf, omitEmpty, timestamp } from '../json.ts'
 import { rolloutConfigObject, rolloutObject } from './rollout.ts'
-import { ENDPOINT_MODES, FAILURE_ACTIONS, UPDATE_ORDERS } from './enum-names.ts'
+import { ENDPOINT_MODES } from './enum-names.ts'
 import { portObject } from './write-port.ts'
 import { taskSpecObject } from './write-task.ts'
 import { routeObject } from './routes.ts'
 import { scalingObject, withCurrentCount } from './scaling.ts'
+import { dockerFields } from '../../spec/field-table.ts'
+import { SCHEDULE_FIELDS, SERVICE_FIELDS, UPDATE_FIELDS } from '../../spec/service-fields.ts'
 
 /**
  * Converts a service to Docker's JSON format. `BlockedBy`, which explains why the service cannot
@@ -82,12 +82,11 @@ export function serviceSpecObject(spec: ServiceSpec | null): Json {
       UpdateConfig: updateObject(spec.update),
       RollbackConfig: updateObject(spec.rollback),
     }),
-    ...(spec.drainWaitMs === undefined ? {} : { DrainWait: nanoseconds(spec.drainWaitMs) }),
-    ...(spec.priority === undefined ? {} : { Priority: spec.priority }),
+    ...dockerFields(SERVICE_FIELDS, spec),
     ...(rebalance && { Rebalance: { Auto: rebalance.auto, MaxMoves: rebalance.maxMoves } }),
     ...(spec.autoscale && { Autoscale: autoscaleObject(spec.autoscale) }),
     ...(spec.rollout === null ? {} : { Rollout: rolloutConfigObject(spec.rollout) }),
-    ...(spec.schedule === null ? {} : { Schedule: scheduleObject(spec.schedule) }),
+    ...(spec.schedule === null ? {} : { Schedule: dockerFields(SCHEDULE_FIELDS, spec.schedule) }),
     ...omitEmpty({ Routes: spec.routes.map(routeObject) }),
     EndpointSpec: {
       Mode: ENDPOINT_MODES[spec.endpoint?.mode ?? 0] ?? '',
@@ -99,18 +98,6 @@ export function serviceSpecObject(spec: ServiceSpec | null): Json {
 /** `Autoscale` is a Skein extension. */
 function autoscaleObject({ min, max, cpus, requests, suspended }: Autoscale): Json {
   return { Min: min, Max: max, CPUs: cpus, Requests: requests, Suspended: suspended }
-}
-
-/** `Schedule` is a Skein extension. */
-function scheduleObject(schedule: Schedule): Json {
-  const { cron, timeZone, overlap, catchUp, deadlineMs } = schedule
-  return {
-    Cron: cron,
-    ...omitEmpty({ TimeZone: timeZone }),
-    Overlap: OVERLAPS[overlap],
-    CatchUp: CATCH_UPS[catchUp],
-    ...omitEmpty({ Deadline: nanoseconds(deadlineMs) }),
-  }
 }
 
 function modeObject(spec: ServiceSpec): Json {
@@ -125,14 +112,10 @@ function modeObject(spec: ServiceSpec): Json {
 
 export function updateObject(config: UpdateConfig | null): Json | undefined {
   if (config === null) return undefined
-  return {
-    Parallelism: config.parallelism,
-    ...omitEmpty({ Delay: exactNanoseconds(config.delayMs, config.delayNs) }),
-    FailureAction: FAILURE_ACTIONS[config.failureAction] ?? '',
-    ...omitEmpty({ Monitor: exactNanoseconds(config.monitorMs, config.monitorNs) }),
-    MaxFailureRatio: config.maxFailureRatio,
-    Order: UPDATE_ORDERS[config.order] ?? '',
-  }
+  return dockerFields(UPDATE_FIELDS, config, {
+    delayMs: exactNanoseconds(config.delayMs, config.delayNs) || undefined,
+    monitorMs: exactNanoseconds(config.monitorMs, config.monitorNs) || undefined,
+  })
 }
 
 function endpointObject(endpoint: Endpoint | null, spec: ServiceSpec | null): Json {

@@ -1,20 +1,20 @@
 import {
   type Network,
   type NetworkAttachment,
-  PlacementStrategy,
   type Service,
   type Task,
   type TaskSpec,
 } from '../../../proto/index.ts'
-import { isJob } from '../../model/service.ts'
-import { observedState, stateName } from '../../model/task.ts'
+import { isJob } from '../../service/service.ts'
+import { observedState, stateName } from '../../task/task.ts'
 import { containerObject } from './write-container.ts'
 import { type Json, exactNanoseconds, metaOf, nanoseconds, omitEmpty, timestamp } from '../json.ts'
 import { attachedNetworkObject, withPrefix } from './write-network.ts'
 import { resourcesObject } from './write-node.ts'
 import { portObject } from './write-port.ts'
-import { CONDITIONS } from './enum-names.ts'
-import { withUnboundMounts } from '../../model/bound-volume.ts'
+import { withUnboundMounts } from '../../data/bound-volume.ts'
+import { dockerFields } from '../../spec/field-table.ts'
+import { PLACEMENT_FIELDS, RESTART_FIELDS } from '../../spec/service-fields.ts'
 
 /** Related objects that are included in a task's JSON, if available. */
 export interface TaskContext {
@@ -115,22 +115,22 @@ export function taskSpecObject(spec: TaskSpec | null, showsZeroWindow = false): 
     ContainerSpec: containerObject(spec.container),
     ...omitEmpty({
       Resources: resourceNeeds(spec),
-      RestartPolicy: restart && {
-        Condition: CONDITIONS[restart.condition] ?? '',
-        // Include the delay even if it is 0, because a missing delay means the default.
-        Delay: exactNanoseconds(restart.delayMs, restart.delayNs),
-        MaxAttempts: restart.maxAttempts,
-        ...(showsZeroWindow && { Window: 0 }),
-        ...omitEmpty({ Window: exactNanoseconds(restart.windowMs, restart.windowNs) }),
-      },
+      RestartPolicy:
+        restart &&
+        dockerFields(RESTART_FIELDS, restart, {
+          // Include the delay even if it is 0, because a missing delay means the default.
+          delayMs: exactNanoseconds(restart.delayMs, restart.delayNs),
+          windowMs:
+            exactNanoseconds(restart.windowMs, restart.windowNs) ||
+            (showsZeroWindow ? 0 : undefined),
+        }),
     }),
     Placement: omitEmpty({
       Constraints: placement?.constraints,
       Preferences: placement?.preferences.map(preference => ({
         Spread: { SpreadDescriptor: preference.spread },
       })),
-      MaxReplicas: placement?.maxReplicasPerNode,
-      Strategy: placement?.strategy === PlacementStrategy.BINPACK ? 'binpack' : undefined,
+      ...dockerFields(PLACEMENT_FIELDS, placement),
       Platforms: placement?.platforms.map(platform => ({
         Architecture: platform.architecture,
         OS: platform.os,

@@ -18,7 +18,7 @@ export function sectionOf(
     const key = label.trim().toLowerCase()
     if (!key.startsWith(prefix)) continue
     const [name = '', ...option] = key.slice(prefix.length).split('.')
-    entries.set(name, (entries.get(name) ?? new Map()).set(option.join('.'), value.trim()))
+    entries.getOrInsertComputed(name, () => new Map()).set(option.join('.'), value.trim())
   }
   return entries
 }

@@ -17,7 +17,7 @@ import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { bundleTree, type FileTree } from '../../../services/compose/objects/file-tree.ts'
-import { BUNDLE_LIMITS, type Bundle } from '../../../services/model/bundle.ts'
+import { BUNDLE_LIMITS, type Bundle } from '../../../services/project/bundle.ts'
 
 const { signal } = new AbortController()
 const OWNER = { uid: process.getuid!(), gid: process.getgid!() }

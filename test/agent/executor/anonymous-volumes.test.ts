@@ -12,7 +12,7 @@ import { make } from '../../../proto/codec.ts'
 import { MountType, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { aTask } from '../builders.ts'
-import { isDisposable } from '../../../services/model/kept-volumes.ts'
+import { isDisposable } from '../../../services/data/kept-volumes.ts'
 
 const NAME = 'a'.repeat(64)
 const volume = (target: string, source = '') =>

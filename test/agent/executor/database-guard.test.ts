@@ -8,7 +8,7 @@ import { blockingCommand, writersOf } from '../../../agent/task/database-users.t
 import { make } from '../../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../../proto/index.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
-import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/model/commands.ts'
+import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/task/commands.ts'
 import { aTask } from '../builders.ts'
 
 type Files = { [name: string]: string | Files }

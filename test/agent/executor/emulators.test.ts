@@ -5,7 +5,7 @@ import { requireRunnable } from '../../../agent/executor/docker/prepare-steps.ts
 import { findEmulators } from '../../../agent/executor/emulators.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { parsePlatform } from '../../../services/model/platform.ts'
+import { parsePlatform } from '../../../services/image/platform.ts'
 
 const entry = (magic: string, state = 'enabled'): string =>
   `${state}\ninterpreter /usr/bin/x\nflags: POCF\noffset 0\nmagic ${magic}\nmask ff\n`

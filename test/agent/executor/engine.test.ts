@@ -142,7 +142,8 @@ t.test('selects an image that has no registry by the image ID in the service spe
   t.equal(await provide(spec({ imageId: 'sha256:old' })), 'sha256:old')
   await t.rejects(provide(spec({ imageId: 'sha256:gone' })), {
     code: 'NotFound',
-    message: /no other node has image app:1.*this revision requires version sha256:gone/,
+    message:
+      /no other node has image app:1 \(this revision requires version sha256:gone\).*deploy to build/,
   })
 })
 

@@ -10,7 +10,7 @@ import { TaskState } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { isServing, observedState } from '../../../services/model/task.ts'
+import { isServing, observedState } from '../../../services/task/task.ts'
 import { aTask, advance } from '../builders.ts'
 
 const none = (): undefined => undefined

@@ -14,7 +14,7 @@ import { systemFs } from '../../../runtime/fs.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
 
 function userOf(User: string) {
   const stream = async ({ query }: EngineApiRequest) => {

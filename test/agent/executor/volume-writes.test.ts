@@ -123,25 +123,31 @@ t.test('a kept volume is reported as empty only while it has no file', async t =
   t.notOk(inherited.areVolumesEmpty, 'a file that is older than the container is data')
 })
 
-t.test("a job's marked task keeps written volumes, unless it fails and is retried", async t => {
-  const spec = { container: { image: 'redis:7' } }
-  const isKeptAfter = async (
-    ExitCode: number,
-    init: Parameters<typeof aTask>[0] = {},
-    writes = true,
-  ) => {
-    const job = { spec, jobIteration: 1, desiredState: TaskState.COMPLETE, keepsOutput: true }
-    const { dir, inspect, controller } = rig(t, { ...job, ...init })
-    const isKept = async () => leavesVolumes(aTask({ ...job, ...init }), await controller.observe())
-    if (writes) writeFileSync(`${dir}/sub/table`, 'row')
-    t.notOk(await isKept(), 'nothing is decided while it runs')
-    Object.assign(inspect.State, { Status: 'exited', Running: false, ExitCode })
-    return isKept()
-  }
-  t.ok(await isKeptAfter(0))
-  t.notOk(await isKeptAfter(0, {}, false))
-  t.notOk(await isKeptAfter(0, { keepsOutput: false }))
-  t.notOk(await isKeptAfter(1))
-  t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { condition: RestartCondition.NONE } } }))
-  t.ok(await isKeptAfter(143, { desiredState: TaskState.REMOVE }))
-})
+t.test(
+  "a job's marked task keeps written volumes, unless it is retried without a limit",
+  async t => {
+    const spec = { container: { image: 'redis:7' } }
+    const isKeptAfter = async (
+      ExitCode: number,
+      init: Parameters<typeof aTask>[0] = {},
+      writes = true,
+    ) => {
+      const job = { spec, jobIteration: 1, desiredState: TaskState.COMPLETE, keepsOutput: true }
+      const { dir, inspect, controller } = rig(t, { ...job, ...init })
+      const isKept = async () =>
+        leavesVolumes(aTask({ ...job, ...init }), await controller.observe())
+      if (writes) writeFileSync(`${dir}/sub/table`, 'row')
+      t.notOk(await isKept(), 'nothing is decided while it runs')
+      Object.assign(inspect.State, { Status: 'exited', Running: false, ExitCode })
+      return isKept()
+    }
+    t.ok(await isKeptAfter(0))
+    t.notOk(await isKeptAfter(0, {}, false))
+    t.notOk(await isKeptAfter(0, { keepsOutput: false }))
+    t.notOk(await isKeptAfter(1))
+    t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { condition: RestartCondition.NONE } } }))
+    t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { maxAttempts: 3 } } }))
+    t.ok(await isKeptAfter(1, { isMigration: true }))
+    t.ok(await isKeptAfter(143, { desiredState: TaskState.REMOVE }))
+  },
+)

@@ -61,18 +61,20 @@ t.test('the token determines the role, and the node is added to the store', asyn
   t.match((await join(tokens().manager)).identity, { role: 'manager' })
 })
 
-t.test('an older release cannot join as a manager if it cannot read the Raft log', async t => {
+t.test('a host cannot join if it is too old, or as a manager that cannot read the log', async t => {
   const upgraded = await testCluster()
   const { nodeId } = await upgraded.node('manager')
   const { rootCa, store } = upgraded
   const secretOf = (token: string): string => parseToken(token).secret
   const { manager: managers, worker: workers } = joinTokens(rootCa)
   const csrPem = certificateRequest(await createKey())
-  const joinWith = (token: string) =>
+  const joinWith = (token: string, keepsRestores = true) =>
     handlersOf(upgraded).issueCertificate(
-      make(v1.IssueCertificateRequest, { csrPem, tokenSecret: secretOf(token) }),
+      make(v1.IssueCertificateRequest, { csrPem, tokenSecret: secretOf(token), keepsRestores }),
       { nodeId: '', role: 'none', address: '127.0.0.1:1' },
     )
+  for (const token of [managers, workers])
+    await t.rejects(joinWith(token, false), /older release of Skein, but .* requires 0\.6\.0/)
   t.ok((await joinWith(managers)).nodeId, 'the join succeeds before the upgrade is finished')
 
   await store.update(tx => {
@@ -213,6 +215,7 @@ t.test('a node that joins through a follower is told where the leader is', async
     if (node) tx.update('node', { ...node, manager: leading })
   })
   const request = make(v1.IssueCertificateRequest, {
+    keepsRestores: true,
     csrPem: certificateRequest(await createKey()),
     tokenSecret: own.rootCa.workerSecret,
   })

@@ -50,6 +50,9 @@ export class KernelModel implements Commands {
   flows = ''
   readonly ip = new NftModel()
   readonly bridge = new NftModel()
+  readonly sealed = new NftModel()
+  /** The programs of traffic control filters, keyed by `<device> <direction>`. */
+  readonly filters = new Map<string, string>()
   /** Rules in the PREROUTING chain of the `raw` table. */
   raw: string[] = []
   forward = ['-A FORWARD -j DOCKER-USER', '-A FORWARD -j DOCKER-FORWARD']
@@ -118,6 +121,7 @@ export class KernelModel implements Commands {
       return OK
     }
     if (tool === 'nft') return this.#nft(args, input)
+    if (tool === 'tc') return this.#tc(args)
     if (tool === 'iptables') return this.#iptables(args)
     if (tool === 'conntrack')
       return args[0] === '-L'
@@ -274,7 +278,7 @@ export class KernelModel implements Commands {
     for (const link of this.links.values()) if (link.master === name) link.master = undefined
     // Deleting a device also deletes the VXLAN devices that are bound to it.
     for (const [other, link] of this.links) if (link.vxlan?.link === name) this.#delLink(other)
-    for (const keys of [this.fdbSelf, this.fdbMaster, this.neighbours, this.sysctls])
+    for (const keys of [this.fdbSelf, this.fdbMaster, this.neighbours, this.sysctls, this.filters])
       for (const key of keys.keys())
         if (key.startsWith(`${name} `) || key.includes(`.${name}.`)) keys.delete(key)
     for (const key of this.fdbMaster)
@@ -363,6 +367,13 @@ export class KernelModel implements Commands {
     return { ...OK, stdout: lines.join('\n') }
   }
 
+  #tc([object, verb, , device = '', direction, ...rest]: readonly string[]): CommandResult {
+    if (!this.links.has(device)) return { code: 1, stdout: '', stderr: 'Cannot find device' }
+    const key = `${device} ${direction}`
+    if (object === 'filter' && verb === 'replace') this.filters.set(key, rest.join(' '))
+    return { ...OK, stdout: this.filters.get(key) ?? '' }
+  }
+
   #nft(args: readonly string[], input: string | undefined): CommandResult {
     const none = { code: 1, stdout: '', stderr: 'Error: No such file or directory' }
     const listing = this.listings.get(args.slice(-2).join(' '))
@@ -371,7 +382,8 @@ export class KernelModel implements Commands {
       return OK
     if (args[0] === 'get') return this.table?.includes(args.at(-2) ?? '') === true ? OK : none
     const isBridge = args.at(-2) === 'bridge' || /^\S+ \S+ bridge /.test(input ?? '')
-    const model = isBridge ? this.bridge : this.ip
+    const isSealed = (input ?? args.join(' ')).includes(' skein_sealed')
+    const model = isSealed ? this.sealed : isBridge ? this.bridge : this.ip
     if (input?.startsWith('list ') === true) return model.list()
     if (input !== undefined) return model.run(input)
     const listed = model.list()

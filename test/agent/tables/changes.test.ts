@@ -63,11 +63,3 @@ t.test('a row that only changed position is not a change', async t => {
   t.same(rowChanges([c, a, b], [a, b, c, d]), { removed: [], added: [d] })
   t.same(rowChanges([c, a, b], [b, c]), { removed: [a], added: [] })
 })
-
-t.test('sorts rows that an older release stored in a different order', async t => {
-  const tables = applyNetworks(NO_TABLES, complete([row('b'), row('c'), row('a')]))
-  t.same(
-    rowsOf(tables).map(({ taskId }) => taskId),
-    ['a', 'b', 'c'],
-  )
-})

@@ -8,7 +8,7 @@ import { EndpointMode, PortProtocol, PublishMode, TaskState, v1 } from '../../..
 import { SimClock } from '../../../runtime/clock.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { drainEndsWhenIdle } from '../../../services/model/idle-drain.ts'
+import { drainEndsWhenIdle } from '../../../services/task/idle-drain.ts'
 import { aTask, advance } from '../builders.ts'
 
 /** Returns the time until the stop signal, or undefined if none is sent. */

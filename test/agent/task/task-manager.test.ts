@@ -9,7 +9,7 @@ import { type Clock, SimClock } from '../../../runtime/clock.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { MemoryLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { observedState } from '../../../services/task/task.ts'
 import { aTask, advance } from '../builders.ts'
 
 function counted() {

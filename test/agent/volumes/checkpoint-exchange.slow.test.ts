@@ -4,7 +4,7 @@
 import { statSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import type { CheckpointSource } from '../../../proto/index.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL } from '../../../services/data/set-aside.ts'
 import { aNode, type CheckpointNode, COPY, DB, type StepName } from './checkpoint-fixture.ts'
 import { aDisk, describeTree, sh } from './disks.ts'
 

@@ -16,7 +16,7 @@ import {
 import { systemClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { systemRandom } from '../../../runtime/random.ts'
-import { copyName } from '../../../services/model/checkpoint.ts'
+import { copyName } from '../../../services/data/checkpoint.ts'
 import { sh } from './disks.ts'
 import { directoryNode, type Side } from './two-nodes.ts'
 

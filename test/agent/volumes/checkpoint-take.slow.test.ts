@@ -8,7 +8,7 @@ import { orderNode, orderNodes } from '../../../manager/data/volumes/node-orders
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
-import { copyName } from '../../../services/model/checkpoint.ts'
+import { copyName } from '../../../services/data/checkpoint.ts'
 import { aNode, type CheckpointNode, COPY, DB, leaderOf, orderOf } from './checkpoint-fixture.ts'
 import { aDisk, describeTree, sh } from './disks.ts'
 

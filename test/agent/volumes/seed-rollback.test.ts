@@ -10,10 +10,10 @@ import { RollbackPriority } from '../../../agent/volumes/seed/priority.ts'
 import { Exit, Failure } from '../../../cli/failure.ts'
 import { withChangedFiles } from '../../../cli/stack/seed/report.ts'
 import { waitForFiles } from '../../../cli/stack/seed/reverts.ts'
-import { declaredSettings } from '../../../manager/api/volume/backup/declared-settings.ts'
+import { declaredSettings } from '../../../manager/workloads/stack/backup/declared-settings.ts'
 import { isHeldForRollback } from '../../../manager/data/volumes/home.ts'
 import { seedReverts } from '../../../manager/data/volumes/seed/revert-loop.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { deployOutcomes } from '../../../manager/workloads/stack/outcome/loop.ts'
 import { make } from '../../../proto/codec.ts'
 import { DeployState, MountType, NodeState, v1 } from '../../../proto/index.ts'
@@ -60,7 +60,7 @@ async function withStack(t: Test, files: Readonly<Record<string, string>>) {
   const wait = async (): Promise<void> => {
     const ticker = setInterval(() => clock.advance(20), 5)
     const services = store.view(tx => tx.list('service'))
-    await waitForFiles(b.context, b.api, services, {}).finally(() => clearInterval(ticker))
+    await waitForFiles(b.context, b.api, 'shop', services, {}).finally(() => clearInterval(ticker))
   }
   const outcome = async () => {
     await settle()
@@ -157,20 +157,6 @@ t.test('replaced files are kept as long as a revision needs them', async t => {
   )
   await back(4)
   t.same(readTree(data), { a: 'v4' })
-})
-
-t.test('before the upgrade is finished, replaced files are kept without a version', async t => {
-  const { source, data, seed, manager } = await seedBench(t)
-  await manager.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
-  writeTree(source, { a: 'v1' })
-  await seed()
-  writeTree(source, { a: 'v2' })
-  t.ok((await seed()).isIrreversible)
-  t.equal(
-    manager.store.view(tx => tx.resolve('volume', VOLUME).seed),
-    null,
-  )
-  t.ok(Object.values(readTree(join(data, '../.skein-seed/undo/0'))).includes('v1'))
 })
 
 t.test("a rollback interrupts its volume's backup, which can be retried afterwards", async t => {

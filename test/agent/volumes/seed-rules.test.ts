@@ -162,6 +162,6 @@ t.test('a deleted file that 0.3 copied is reported only by a sync, without a hin
   remove(source, 'old')
   t.same((await push()).skipped, {})
   const warnings = seedWarnings([], new Map([['./data', await push(SYNC_FLAG)]]))
-  t.match(warnings[0], /old.*Skein 0.3 copied/)
+  t.match(warnings[0], /old.*does not show that a deploy wrote them/)
   t.notMatch(warnings.join(), '--sync')
 })

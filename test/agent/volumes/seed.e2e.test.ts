@@ -97,30 +97,6 @@ t.test('nothing changes if Git fails', async t => {
   t.same(readTree(data), { a: 'v1', b: 'v1' })
 })
 
-t.test('a 0.3 node is sent no removals, untracked files or new owners', async t => {
-  const { root, source, push, api, orders } = await seedBench(t, realGit)
-  const { readSeed } = api.control
-  Object.assign(api.control, {
-    readSeed: async (request: never) => ({
-      report: { ...(await readSeed(request)).report, state: undefined },
-    }),
-  })
-  writeTree(root, { '.gitignore': 'rows' })
-  writeTree(source, { a: 'v1', gone: 'v1', rows: 'v1' })
-  t.equal((await push()).copied, 3)
-  writeTree(source, { a: 'v2', rows: 'v22' })
-  fs.chownSync(join(source, 'a'), 501, 20)
-  remove(source, 'gone')
-  orders.length = 0
-  t.ok((await push()).isIrreversible)
-  const sent = orders.flatMap(order => (order.kind === 'plan' ? order.plan.entries : []))
-  t.same(
-    sent.map(({ path, uid }) => [Buffer.from(path).toString(), uid]),
-    [['a', 0]],
-  )
-  await t.rejects(push(SYNC_FLAG), /syncing requires Skein 0.4/)
-})
-
 t.test('in a moved directory, only files that match a commit are ever updated', async t => {
   const { source, data, push, restartAgent } = await seedBench(t, realGit)
   writeTree(source, { 'conf/a': 'v1', b: 'v1', rows: 'v1' })

@@ -9,7 +9,7 @@ import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, type SeedOrder, type Volume, v1 } from '../../../proto/index.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
-import { SeedKind } from '../../../services/model/seed.ts'
+import { SeedKind } from '../../../services/project/seed.ts'
 import { caller } from '../../manager/api/fixture.ts'
 import {
   type SeedBench,

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { orderNode } from '../../../manager/data/volumes/node-orders.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { v1, type VolumeReport } from '../../../proto/index.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
+import { SET_ASIDE_LABEL } from '../../../services/data/set-aside.ts'
 import { aNode, type CheckpointNode, leaderOf } from './checkpoint-fixture.ts'
 import { aDisk, describeTree, sh } from './disks.ts'
 

@@ -66,7 +66,7 @@ of two lines'; chmod 700 .; chown 70:70 .`,
     before,
     'a repeated order from a new leader has the same result',
   )
-  await new Workspace(to, 'db', 'm1').finish()
+  await new Workspace(to, 'db', 'm1').remove()
   t.equal(sh('cat d/f', to.path('db')), 'TEXT\n')
 })
 
@@ -107,11 +107,11 @@ t.test('reserves the volume name until the data arrives or the move fails', { sk
     1,
     'the volume is not empty, so the engine will not populate it',
   )
-  await new Workspace(to, 'db', 'm1').undo()
+  await new Workspace(to, 'db', 'm1').abandon()
   t.same(readdirSync(to.path('').replace(/\/_data$/, '')), [])
   await to.volumes.create({ name: 'db', labels: {}, options: {} })
   await copy(from, to, false)
-  await new Workspace(to, 'db', 'm1').undo()
+  await new Workspace(to, 'db', 'm1').abandon()
   t.same(readdirSync(to.path('db')), [], 'a pre-existing volume is kept')
   await copy(from, to, false)
   await copy(from, to, true)
@@ -144,13 +144,13 @@ t.test('a full disk leaves nothing behind', { skip }, async t => {
     code: 'ResourceExhausted',
     message: /No space left|must leave/,
   })
-  await new Workspace(to, 'db', 'm1').undo()
+  await new Workspace(to, 'db', 'm1').abandon()
   t.same(readdirSync(base), [])
   await t.rejects(copy(from, to, false), {
     code: 'ResourceExhausted',
     message: /needs 8.*MB and must leave .* but only 4.*MB is free/,
   })
-  await new Workspace(to, 'db', 'm1').undo()
+  await new Workspace(to, 'db', 'm1').abandon()
   t.same(readdirSync(base), [])
 })
 
@@ -223,7 +223,7 @@ t.test(
       code: 'FailedPrecondition',
       message: /volume named db that contains other data/,
     })
-    await new Workspace(to, 'db', 'm1').undo()
+    await new Workspace(to, 'db', 'm1').abandon()
     t.ok(existsSync(`${path}/precious`))
     from.volumes.users.add('writer')
     await t.rejects(copy(from, to, true), { message: 'volume db is in use by writer' })

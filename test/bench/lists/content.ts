@@ -4,7 +4,7 @@ import { newService } from '../../../manager/workloads/admission/service.ts'
 import { make } from '../../../proto/codec.ts'
 import { type ServiceSpec, v1 } from '../../../proto/index.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { containerName } from '../../../services/task/task.ts'
 import { aNode } from '../../manager/api/fixture.ts'
 import { aRunningTask } from '../task.ts'
 

@@ -2,9 +2,9 @@
 // because it is meaningless on a busy machine.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { ClusterView } from '../../../manager/workloads/scheduler/cluster-view.ts'
-import type { TaskPlacement } from '../../../manager/workloads/scheduler/node-info.ts'
-import { toAssignedTask, placeGroup } from '../../../manager/workloads/scheduler/place.ts'
+import type { ClusterView } from '../../../manager/scheduler/cluster-view.ts'
+import type { TaskPlacement } from '../../../manager/scheduler/node-info.ts'
+import { toAssignedTask, placeGroup } from '../../../manager/scheduler/place.ts'
 import type { Task } from '../../../proto/index.ts'
 
 const NOW_MS = 1_700_000_000_000

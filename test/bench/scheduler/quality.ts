@@ -1,4 +1,4 @@
-import type { ClusterView } from '../../../manager/workloads/scheduler/cluster-view.ts'
+import type { ClusterView } from '../../../manager/scheduler/cluster-view.ts'
 import type { Node } from '../../../proto/index.ts'
 
 /**

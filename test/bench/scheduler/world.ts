@@ -1,5 +1,5 @@
 // Reproducible clusters and services for the scheduler's benchmarks.
-import { ClusterView } from '../../../manager/workloads/scheduler/cluster-view.ts'
+import { ClusterView } from '../../../manager/scheduler/cluster-view.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type Node,

@@ -11,6 +11,7 @@ const RESTIC = 'RESTIC_PASSWORD=skein restic --quiet --no-cache --repo /srv/plai
 const MAX_RATIO = 1.3
 const MAX_CLONE_PAUSE_S = 1
 const MAX_UNDO_S = 10
+const MAX_CLONE_START_S = 5
 
 /** Compares a first backup with `--pause`, and its restore, with restic on the same host. */
 export async function measureBackup(site: Site, add: AddRow): Promise<void> {
@@ -28,6 +29,24 @@ export async function measureBackup(site: Site, add: AddRow): Promise<void> {
   await site.requireIntact('copy')
   await site.skein('volume', 'rm', 'copy')
   await site.inVolume('rm -r /srv/plain /srv/skein')
+}
+
+/** The application's own start is that of a plain container on the same engine. */
+export async function measureClone(site: Site, add: AddRow): Promise<void> {
+  const own = await secondsOf(async () => {
+    await site.runWithoutSkein('plain')
+    await site.untilContainerServes('plain')
+  })
+  await site.home.docker('rm', '--force', 'plain')
+  add(timeRow("the application's own start", own))
+  const seconds = await secondsUntil(
+    () => site.untilContainerServes('trial_web'),
+    () => site.skein('stack', 'clone', STACK, 'trial'),
+  )
+  const limit = Number((MAX_CLONE_START_S + own).toFixed(2))
+  add(timeRow('start a sealed copy', seconds, site.hasReflinks ? limit : undefined))
+  await site.requireIntact('trial_data')
+  await site.skein('stack', 'rm', 'trial')
 }
 
 export async function measureUndo(site: Site, add: AddRow): Promise<void> {
@@ -76,12 +95,22 @@ function timeRow(what: string, seconds: number, limit?: number): Row {
   return { ...row, what: `${what}, against ${limit} s`, peer: [limit], target: costVsPeer(1, 1) }
 }
 
+function secondsUntilServing(site: Site, ...args: readonly string[]): Promise<number> {
+  return secondsUntil(
+    () => site.untilServing(),
+    () => site.skein(...args),
+  )
+}
+
 /** A command may keep watching the tasks after they have begun to serve. */
-async function secondsUntilServing(site: Site, ...args: readonly string[]): Promise<number> {
+async function secondsUntil(
+  untilServing: () => Promise<void>,
+  run: () => Promise<unknown>,
+): Promise<number> {
   let command: Promise<unknown> = Promise.resolve()
   const seconds = await secondsOf(() => {
-    command = site.skein(...args)
-    const serving = site.untilServing()
+    command = run()
+    const serving = untilServing()
     return Promise.race([serving, command.then(() => serving)])
   })
   await command

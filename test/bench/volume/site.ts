@@ -83,6 +83,18 @@ export class Site {
     await until(isServing, 120_000, () => this.skein('status'))
   }
 
+  /** Starts the web server, without data, as a container of the engine that has the volume. */
+  async runWithoutSkein(name: string): Promise<void> {
+    await this.home.docker('run', '--detach', '--name', name, 'skein/tools:1', 'sh', '-c', APP)
+  }
+
+  /** Sends the requests from inside the container, because a sealed copy publishes no port. */
+  async untilContainerServes(name: string): Promise<void> {
+    const script = `id=$(docker ps -qf name=${name}); [ "$id" ] && docker exec $id curl -sm 1 localhost`
+    const isServing = async () => (await this.home.exec(['sh', '-c', script])).stdout === '1\n'
+    await until(isServing, 120_000, () => this.skein('status'))
+  }
+
   async requireIntact(volume = VOLUME, host = this.home): Promise<void> {
     const found = await this.#checksumsOf(volume, host)
     if (found !== this.#checksums) throw new Error(`${volume} has the wrong data:\n${found}`)

@@ -1,14 +1,25 @@
 // What users do, through the public commands and APIs only. Each action records in the episode what
 // the user asked for, because the promises have exceptions for that.
 import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  addDestination,
+  backUp,
+  removeSetAside,
+  restoreAt,
+  restoreDiscarding,
+  restoreSnapshot,
+  undoRestore,
+  volumeOf,
+} from './backup-actions.ts'
 import { autoscale, evict } from './capacity-actions.ts'
+import { cloneStack, restoreInto } from './copy-actions.ts'
 import { forceHook, scaleUnshared } from './database-actions.ts'
 import { changeDevice, changeMode, editAfterDrain } from './edit-actions.ts'
 import { deployGroup } from './group-actions.ts'
 import { deployDuringMigration } from './migration-actions.ts'
 import { changeNetworks, renameNetworks } from './network-actions.ts'
 import type { Episode } from './oracle/episode.ts'
-import type { Backup, Oracle } from './oracle/oracle.ts'
+import type { Oracle } from './oracle/oracle.ts'
 import {
   type Action,
   type App,
@@ -19,15 +30,16 @@ import {
   serviceOf,
 } from './plan.ts'
 import { greetingOf } from './project.ts'
+import { promoteImages } from './promotion-actions.ts'
 import { push, syncCommit } from './push-actions.ts'
 import { releaseBug } from './release-actions.ts'
 import {
   mistypeImage,
   mistypePort,
   moveRoute,
-  splitPath,
   removeLabel,
   scaleDatabase,
+  splitPath,
 } from './replacement-actions.ts'
 import type { Site } from './site.ts'
 import {
@@ -245,6 +257,10 @@ const HANDLERS: {
   'scale-unshared': scaleUnshared,
   'force-hook': forceHook,
 
+  'promote-images': promoteImages,
+  'clone-stack': cloneStack,
+  'restore-into': restoreInto,
+
   'remove-label': removeLabel,
 
   autoscale,
@@ -300,47 +316,14 @@ const HANDLERS: {
   },
 
   'back-up': backUp,
-
-  async restore(context, { snapshot }) {
-    const { oracle, app } = context
-    if (!(await backUp(context))) return false
-    const volume = await volumeOf(context)
-    const backup = (await oracle.checkBackups(app, volume)).at(snapshot === 'newest' ? 0 : -1)
-    return backup !== undefined && restore(context, backup, `--snapshot ${backup.id}`)
-  },
-
-  /** Only what is written between the two restores may be lost. */
-  async 'undo-restore'(context) {
-    const { team, episode, oracle, app } = context
-    if (!(await backUp(context))) return false
-    const fromMs = Date.now()
-    const [backup] = await oracle.checkBackups(app, await volumeOf(context))
-    if (!backup || !(await restore(context, backup, `--snapshot ${backup.id}`))) return false
-    const volume = await volumeOf(context)
-    const [newest] = ((await context.site.query('volume ls --set-aside')) ?? [])
-      .filter(row => row['From'] === volume)
-      .toSorted((a, b) => (b['SetAsideAt'] ?? '').localeCompare(a['SetAsideAt'] ?? ''))
-    const { code, stderr } = await team.skein(`volume restore --set-aside ${newest?.['Name']}`)
-    if (code === 0) episode.restored.set(app.id, { fromMs, toMs: Date.now() })
-    else oracle.report({ check: 'restore-failed', app, evidence: stderr.trim() })
-    return code === 0
-  },
-
+  restore: restoreSnapshot,
+  'restore-at': restoreAt,
+  'restore-discarding': restoreDiscarding,
+  'undo-restore': undoRestore,
+  'remove-set-aside': removeSetAside,
   'back-up-stack': backUpStack,
   'restore-stack': restoreStack,
-
   'add-destination': addDestination,
-
-  async 'restore-at'(context, { from }) {
-    const { team, oracle, app } = context
-    if (!(await (from === 'offsite' ? addDestination : backUp)(context))) return false
-    const volume = await volumeOf(context)
-    if ((await team.skein(`volume backup ${volume} --to ${from}`)).code !== 0) return false
-    const [newer, wanted] = await oracle.checkBackups(app, `${volume} --from ${from}`)
-    if (!newer || !wanted) return false
-    const at = new Date((wanted.atMs + newer.atMs) / 2).toISOString()
-    return restore(context, wanted, `--from ${from} --at ${at}`)
-  },
 }
 
 async function rollBack(
@@ -353,54 +336,6 @@ async function rollBack(
   return team.apply(episode, target.apps, () =>
     team.skein(`stack rollback --to ${target.number} ${WAIT} ${team.stack}`),
   )
-}
-
-async function backUp(context: StepContext): Promise<boolean> {
-  const { team, oracle, app } = context
-  const volume = await volumeOf(context)
-  const settings = app.protection === 'none' ? ' --to cluster --pause --keep 100' : ''
-  if ((await team.skein(`volume backup ${volume}${settings}`)).code !== 0) return false
-  await oracle.checkBackups(app, volume)
-  return true
-}
-
-/** Adds nightly backups to a share on the outside host, besides a schedule in the cluster. */
-async function addDestination(context: StepContext): Promise<boolean> {
-  const { site, team, oracle, app } = context
-  const volume = await volumeOf(context)
-  const share = `${site.cluster.lab.client.dir}/offsite`
-  if (!(await site.query('backup-target ls'))?.length)
-    await site.run(site.manager, `skein backup-target create offsite --to ${share} --stack '*'`)
-  const first = app.protection === 'none' ? ['cluster --every 1h --pause --keep 100'] : []
-  for (const schedule of [...first, 'offsite --every 24h --keep-within 7d'])
-    if ((await team.skein(`volume backup ${volume} --to ${schedule}`)).code !== 0) return false
-  const format = '{{range .Backups}}{{.Destination}}={{.Every}} {{end}}'
-  const schedules = await site.run(site.manager, `skein volume inspect -f '${format}' ${volume}`)
-  if (!/^cluster=\d\w+ offsite=24h/.test(schedules))
-    oracle.report({ check: 'schedule-lost', app, evidence: `the schedules are: ${schedules}` })
-  await oracle.checkBackups(app, volume)
-  await oracle.checkBackups(app, `${volume} --from offsite`)
-  return true
-}
-
-/** Restores in place, with flags that must select `backup`. */
-async function restore(context: StepContext, backup: Backup, flags: string): Promise<boolean> {
-  const { team, episode, oracle, app } = context
-  episode.changed.add(app.id)
-  episode.moved.add(app.id)
-  const { code, stderr } = await team.skein(`volume restore ${await volumeOf(context)} ${flags}`)
-  if (code === 0) episode.restored.set(app.id, { fromMs: backup.atMs, toMs: Date.now() })
-  if (code !== 0 || !stderr.includes(`snapshot ${backup.id.slice(0, 8)}`))
-    oracle.report({ check: 'restore-failed', app, evidence: `${backup.id}: ${stderr.trim()}` })
-  return code === 0
-}
-
-/** Finds the application's data in `skein volume ls`. */
-async function volumeOf({ site, app }: StepContext): Promise<string> {
-  const named = `${app.stack}_${app.id}`
-  if (app.storage === 'volume') return named
-  const names = ((await site.query('volume ls')) ?? []).map(row => row['Name'] ?? '')
-  return names.find(name => name.includes(`${app.id}-data`) && !name.includes('-before-')) ?? named
 }
 
 async function drain(

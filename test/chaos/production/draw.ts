@@ -88,6 +88,9 @@ const PARAMETERS: {
   'change-device': () => ({}),
   'scale-unshared': () => ({}),
   'force-hook': () => ({}),
+  'promote-images': () => ({}),
+  'clone-stack': app => app.storage !== 'absolute' && {},
+  'restore-into': app => hasVolume(app) && {},
   'remove-label': app => (app.storage === 'volume' || !hasData(app)) && {},
   autoscale: ({ storage, config, hasRoute }) =>
     hasRoute && storage === 'none' && config !== 'writable' && {},
@@ -107,6 +110,8 @@ const PARAMETERS: {
   'add-destination': app => hasVolume(app) && {},
   'restore-at': (app, choose) => hasVolume(app) && { from: choose('cluster', 'offsite') },
   'undo-restore': app => hasVolume(app) && {},
+  'restore-discarding': app => hasVolume(app) && {},
+  'remove-set-aside': app => hasVolume(app) && {},
 }
 export const ACTIONS = Object.keys(PARAMETERS) as readonly Action['do'][]
 export const BACKUP_ACTIONS = [
@@ -117,6 +122,8 @@ export const BACKUP_ACTIONS = [
   'add-destination',
   'restore-at',
   'undo-restore',
+  'restore-discarding',
+  'remove-set-aside',
 ] as const
 
 /** Every kind of step is drawn once before any is repeated. */

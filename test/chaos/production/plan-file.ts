@@ -79,6 +79,9 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'change-device': {},
   'scale-unshared': {},
   'force-hook': {},
+  'promote-images': {},
+  'clone-stack': {},
+  'restore-into': {},
   'remove-label': {},
   autoscale: {},
   evict: {},
@@ -97,6 +100,8 @@ const ACTIONS: { readonly [A in Action as A['do']]: Rules<Omit<A, 'do' | 'app'>>
   'add-destination': {},
   'restore-at': { from: ['cluster', 'offsite'] },
   'undo-restore': {},
+  'restore-discarding': {},
+  'remove-set-aside': {},
 }
 
 /** @throws an error that names the invalid field and its valid values */

@@ -18,13 +18,15 @@ t.test('a seed determines the plan, which includes every action and fault', asyn
 })
 
 t.test('--only backups draws every backup action', async t => {
-  const { steps } = planOf(3, { steps: '7', only: 'backups' })
+  const { steps } = planOf(3, { steps: '9', only: 'backups' })
   t.strictSame(steps.map(step => step.do).toSorted(), [
     'add-destination',
     'back-up',
     'back-up-stack',
+    'remove-set-aside',
     'restore',
     'restore-at',
+    'restore-discarding',
     'restore-stack',
     'undo-restore',
   ])

@@ -6,6 +6,8 @@ export const STACKS = ['shop', 'blog'] as const
 export const BATCH = 'batch'
 /** The service outside the stacks that exhausts a node's memory in the step `memory-leak`. */
 export const LEAK = 'leak'
+/** Appended to a stack's name for its sealed copy, and to the IDs of that copy's applications. */
+export const COPY_SUFFIX = '-copy'
 /** The administrator's stack, whose services form a group. */
 export const GROUP = 'ring'
 /** Its volume has preferred locality. The other members wait for their nodes. */
@@ -98,6 +100,9 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'change-device' }
   | { readonly do: 'scale-unshared' }
   | { readonly do: 'force-hook' }
+  | { readonly do: 'promote-images' }
+  | { readonly do: 'clone-stack' }
+  | { readonly do: 'restore-into' }
   | { readonly do: 'remove-label' }
   | { readonly do: 'autoscale' }
   | { readonly do: 'evict' }
@@ -116,6 +121,8 @@ export type Action = { readonly app: string } & (
   | { readonly do: 'add-destination' }
   | { readonly do: 'restore-at'; readonly from: 'cluster' | 'offsite' }
   | { readonly do: 'undo-restore' }
+  | { readonly do: 'restore-discarding' }
+  | { readonly do: 'remove-set-aside' }
 )
 
 export const FAULTS = [
@@ -162,6 +169,8 @@ export const isFault = (step: Step): step is Fault => 'seconds' in step
 export const isPush = (step: Step): boolean =>
   ['push', 'sync-commit'].includes((isFault(step) ? step.meanwhile : step)?.do ?? '')
 export const serviceOf = ({ stack, name }: App): string => `${stack}_${name}`
+export const inCopy = (app: App): App => ({ ...app, id: app.id + COPY_SUFFIX })
+export const isInCopy = ({ id }: App): boolean => id.endsWith(COPY_SUFFIX)
 export const hostNameOf = ({ stack, name }: App): string => `${name}.${stack}.test`
 export const containerPortOf = ({ program }: App): number => (program === 'web' ? 8080 : 5432)
 export const dataDirOf = ({ program }: App): string =>
@@ -178,6 +187,14 @@ export const hasData = ({ storage, config }: App): boolean =>
   storage !== 'none' || config === 'writable'
 export const hasProjectFiles = ({ config }: App): boolean =>
   config === 'read-only' || config === 'site'
+
+/** Whether the file declares that two versions may use the application's volume at once. */
+export const sharesData = (app: App): boolean =>
+  app.program === 'web' &&
+  app.storage === 'volume' &&
+  app.config !== 'writable' &&
+  app.hasHealthCheck &&
+  app.hasRoute
 
 /** Whether several replicas would see the same records. */
 export const canScaleOut = ({ program, storage }: App): boolean =>

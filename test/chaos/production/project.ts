@@ -1,6 +1,6 @@
 // The files of a stack's project directory, as a team would write them.
 import { stringify } from 'yaml'
-import { type App, containerPortOf, dataDirOf, hostNameOf, networksOf } from './plan.ts'
+import { type App, containerPortOf, dataDirOf, hostNameOf, networksOf, sharesData } from './plan.ts'
 
 const BACKUP = { to: 'cluster', every: '5m', mode: 'pause', keep: 100 }
 const POLICIES = {
@@ -116,6 +116,7 @@ function serviceSection(app: App, registry: string): object {
     ...(app.hasHealthCheck && { healthcheck: { test, interval: '3s', retries: 8 } }),
     ...unlessEmpty('deploy', {
       ...(app.isGlobal ? { mode: 'global' } : app.replicas !== 1 && { replicas: app.replicas }),
+      ...(sharesData(app) && { update_config: { order: 'start-first' } }),
       ...(app.priority && { resources: { reservations: { cpus: '0.25' } } }),
     }),
     ...unlessEmpty('x-skein', {

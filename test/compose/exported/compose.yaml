@@ -96,7 +96,7 @@ services:
     x-skein: { max_concurrent: 2 }
   nightly:
     image: job:1
-    x-skein: { schedule: { cron: 0 3 * * *, timezone: Europe/Berlin, overlap: queue, catch_up: last, deadline: 1h } }
+    x-skein: { schedule: { cron: 0 3 * * *, timezone: Europe/Berlin, overlap: queue, catch_up: last, deadline: 1h, manual: false } }
   db:
     image: db:1
     networks: [fixed]

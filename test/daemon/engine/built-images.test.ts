@@ -6,7 +6,7 @@ import { resolveImages } from '../../../manager/api/service/resolve-images.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, NodeState, v1 } from '../../../proto/index.ts'
 import { mountedImageSpecs } from '../../../services/docker/images/version.ts'
-import { builtImagesOf } from '../../../services/model/built-images.ts'
+import { builtImagesOf } from '../../../services/image/built-images.ts'
 import { aSpec, aTask, caller } from '../../manager/api/fixture.ts'
 import { IMAGE, digestOf, imageCluster } from './fake-images.ts'
 

@@ -5,7 +5,7 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { MountType, StackChange, type TaskSpec, v1 } from '../../../proto/index.ts'
-import { RECORDED_IMAGES_MAX, withRecordedImages } from '../../../services/model/recorded-images.ts'
+import { RECORDED_IMAGES_MAX, withRecordedImages } from '../../../services/image/recorded-images.ts'
 import { aSpec, aTask, caller } from '../../manager/api/fixture.ts'
 import { IMAGE, digestOf, imageCluster } from './fake-images.ts'
 

@@ -2,8 +2,8 @@
 // Method: run the control API and the agent code with in-memory engines. A start interval gives a
 // build the fingerprint that 0.4 stored for every build.
 import t from 'tap'
-import { ContentCopies } from '../../../manager/nodes/content/copies.ts'
-import { contentNeeds } from '../../../manager/nodes/content/needs.ts'
+import { ContentCopies } from '../../../manager/images/copies.ts'
+import { contentNeeds } from '../../../manager/images/needs.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, v1 } from '../../../proto/index.ts'
 import { aSpec, caller } from '../../manager/api/fixture.ts'

@@ -1,7 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { nodeFs, readLog, segmentName } from 'raft-ts/storage'
-import { quoted } from '../../../cli/remote/shell.ts'
+import { shellQuote } from '../../../runtime/text.ts'
 import type { Host } from '../../lab/lab.ts'
 import { type Calls, type CommandScenario, scenario, SLEEPER } from './scenario.ts'
 import { until } from '../../support/cluster.ts'
@@ -95,7 +95,10 @@ export const DISSOLVING: readonly CommandScenario[] = [
     await c.ok('', /left/, { on: c.h3 })
   }),
   scenario('node rm', async c => {
-    await c.ok('--force h3', /^h3\nWarning: node h3 has the only copy of these volumes: member;/)
+    await c.ok(
+      '--force h3',
+      /^h3\nWarning: node h3 has the only copy of these volumes: (\S+ \(set aside\), )*member(, \S+ \(set aside\))*;/,
+    )
     await c.fails('h2', /manager/)
   }),
   scenario('service replace', async c => {
@@ -115,7 +118,7 @@ export const DISSOLVING: readonly CommandScenario[] = [
       'sh',
       '-c',
     ])
-    const ssh = c.file('ssh', `#!/bin/sh\nexec ${shell.map(quoted).join(' ')} "$2"\n`)
+    const ssh = c.file('ssh', `#!/bin/sh\nexec ${shell.map(shellQuote).join(' ')} "$2"\n`)
     await c.ok(`--ssh ${ssh} --advertise-addr ${c.h3.address} root@h3`, /Node h3 is ready/)
     await c.fails('--ssh false root@h3', /exit code 1/)
     await c.skein('swarm leave', c.h3)

@@ -6,6 +6,7 @@ export const ROUTES: readonly CommandScenario[] = [
       '--status 5xx --since 1h other.localhost',
       /no route currently matches other.localhost/,
     )
+    await c.ok('--slow other.localhost', /no route currently matches other.localhost/)
     await c.misused('--status bad', /such as 5xx/)
   }),
   scenario('route ls', async c => {

@@ -61,7 +61,16 @@ export const VOLUMES: readonly CommandScenario[] = [
     )
     await c.fails('notes', /skein stack restore --snapshot \w{8} notes --yes/)
     await c.ok('notes --yes', /was restored on h\d/)
-    await c.skein('stack rm notes')
+  }),
+  scenario('stack clone', async c => {
+    await c.fails('nope trial', /stack nope not found/)
+    await c.misused('notes trial --format json', /requires --dry-run/)
+    await c.ok('notes trial --dry-run', /data as it is now: notes_app:\/data on h\d/)
+    await c.ok('notes trial', /trial is up, and sealed/)
+    await c.until('stack ls', /^trial +1 +sealed$/m)
+    await c.fails('notes trial', /stack trial already exists/)
+    await c.fails('notes past --at 30d', /no backup that old|no backup destination/)
+    await c.skein('stack rm trial notes')
   }),
   scenario('volume failover', async c => {
     await c.fails('data --after 2m', /requires scheduled backups/)

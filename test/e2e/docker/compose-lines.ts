@@ -50,6 +50,7 @@ COPY page /www/page
 }
 
 const EXEC = 'docker compose exec -T web'
+const STORE_ADDRESS = 'docker compose exec -T store hostname -i'
 const PS = `docker ps -a --no-trunc --format '{{.ID}}' --filter label=com.docker.compose.project=shop | sort`
 
 /** The commands run in this order, following a user's typical workflow with the project. */
@@ -131,7 +132,11 @@ kill %1; echo a page > web/page`,
   [`GREETING=bye ${EXEC} sh -c 'echo $GREETING'`],
   ['TEXT=two docker compose up -d --build --quiet-build --wait'],
   [`${EXEC} cat /www/text`],
+  // A recreated container keeps its address, which clients such as nginx have cached.
+  [`${STORE_ADDRESS} > address; grep -c '^[0-9.]*$' address`],
   ['docker compose up -d --force-recreate --no-deps --wait store'],
+  [`${STORE_ADDRESS} | cmp - address`],
+  [`${EXEC} redis-cli -h "$(cat address)" ping`],
   [`${EXEC} redis-cli -h store get answer`],
   // Commands that stop and start containers.
   ['docker compose pause'],

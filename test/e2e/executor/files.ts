@@ -13,7 +13,7 @@ import { EngineAdapter } from '../../../agent/executor/docker/adapter.ts'
 import { Engine, head } from '../../../agent/executor/docker/engine.ts'
 import { AgentMetrics } from '../../../agent/metrics.ts'
 import { systemClock } from '../../../runtime/clock.ts'
-import { containerName } from '../../../services/model/task.ts'
+import { containerName } from '../../../services/task/task.ts'
 
 t.test('secrets and configs are files on a tmpfs, with owner, mode and templates', async t => {
   const secret = make(v1.Secret, { id: 'sec', spec: { data: Buffer.from('s3cret') } })

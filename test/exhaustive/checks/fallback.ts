@@ -14,7 +14,8 @@ export function checkFallback({ cluster, shape, fault }: CaseStage, report: Repo
     )
   const serving = new Set(sound.map(({ task }) => slotOf(task)))
   const hasData = shape.keepsVolumes || shape.mounts?.some(({ readOnly }) => !readOnly)
-  if (hasData && !shape.rollsBack && (fault === 'crashes' || fault === 'never-healthy')) {
+  const isMigrated = hasData && !shape.sharesData
+  if (isMigrated && !shape.rollsBack && (fault === 'crashes' || fault === 'never-healthy')) {
     // A task that has created its own anonymous volume had no earlier data to change.
     const ran = own
       .filter(each => each.fault === fault && each.state === TaskState.FAILED)

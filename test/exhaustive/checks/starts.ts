@@ -44,6 +44,11 @@ export function startCheck(
         'overlap',
         rivals.find(other => slotOf(other) === slotOf(task)),
       )
+    if (shape.sharesData)
+      forbid(
+        'overlap',
+        rivals.find(other => slotOf(other) === slotOf(task) && other.nodeId !== task.nodeId),
+      )
     if (!shape.hasLocalData) return
 
     const known = data.get(slotOf(task))

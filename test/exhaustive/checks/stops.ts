@@ -1,6 +1,12 @@
 // Checks every decision to stop a healthy task against docs/design/replacement.md. A successor is
 // judged by its stored state, because the managers cannot know more.
-import { type Node, NodeState, type Task, TaskState } from '../../../proto/index.ts'
+import {
+  type Node,
+  NodeAvailability,
+  NodeState,
+  type Task,
+  TaskState,
+} from '../../../proto/index.ts'
 import type { SmallCluster } from '../cluster.ts'
 import { faultOf } from '../faults.ts'
 import type { ServiceShape } from '../shapes.ts'
@@ -109,6 +115,14 @@ export class StopCheck {
     if (isExclusive || isTight || setsOrder) return true
     const service = this.#cluster.service(task.serviceName)
     const node = this.#cluster.node(task.nodeId)
+    // A task that leaves its node leaves its data, and a faulty revision adds an unshared mount.
+    const isLeaving = node.spec?.availability === NodeAvailability.DRAIN || task.move !== null
+    const mounts = service.spec?.task?.container?.mounts ?? []
+    if (
+      this.#shape.sharesData &&
+      (isLeaving || mounts.some(it => !it.readOnly && !it.volumeShared))
+    )
+      return true
     const isExcluded = qualifies(node, task.spec) && !qualifies(node, service.spec?.task)
     return !startsFirst && (isExcluded || !isCurrent(task, service))
   }

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { AlertLoop } from '../../../manager/alerts/loop.ts'
 import { alertProblems } from '../../../manager/api/cluster/problems.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeRole, Reachability, v1 } from '../../../proto/index.ts'
 import { frozen } from '../../services/status/support.ts'

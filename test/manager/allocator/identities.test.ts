@@ -13,7 +13,7 @@ import {
   TaskState,
   v1,
 } from '../../../proto/index.ts'
-import { isRunnable } from '../../../services/model/task.ts'
+import { isRunnable } from '../../../services/task/task.ts'
 import { tablesAt } from '../fake-agent.ts'
 import { aNetwork, aService, aWorld, SECOND, type SpecInit } from '../world.ts'
 

@@ -10,7 +10,7 @@ import type { AddressHolder } from '../../../manager/allocator/address-ledger.ts
 import { takeVni, VNI_MAX, VNI_MIN } from '../../../manager/allocator/vni.ts'
 import { make } from '../../../proto/codec.ts'
 import { type Port, PortProtocol, PublishMode, v1 } from '../../../proto/index.ts'
-import { PortSet } from '../../../services/model/port.ts'
+import { PortSet } from '../../../services/net/port.ts'
 import { parseCidr } from '../../../services/net/ip.ts'
 import { aNetwork } from '../world.ts'
 

@@ -13,10 +13,9 @@ import { OutletQueue } from '../../../daemon/api/docker/swarm/outlet-queue.ts'
 import { admitProxySettings } from '../../../manager/api/cluster/proxy-settings.ts'
 import { readAccessLog } from '../../../manager/api/route/access-log.ts'
 import type { OpenStream } from '../../../manager/nodes/dispatcher/streams.ts'
-import { resolveRoutes } from '../../../manager/nodes/routes/entries.ts'
+import { resolveRoutes } from '../../../manager/routes/entries.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { type AccessLogMessage, NodeState, type StreamFrame, v1 } from '../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { type Clock, systemClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
@@ -75,9 +74,10 @@ async function aCluster(t: Test) {
     origin: typeof SHOP & { taskId?: string; stackCreatedAtMs?: number },
     url: string,
     status = 500,
+    durationMs = 7,
   ): void => {
     const [host = '', path = ''] = url.split(/(?=\/)(.*)/)
-    const request = { client: '192.0.2.1', method: 'GET', bytes: 5, durationMs: 7, taskId: '' }
+    const request = { client: '192.0.2.1', method: 'GET', bytes: 5, durationMs, taskId: '' }
     const log = new RequestLog(archiveOf(nodeId), clock)
     log.append(origin, (timeUs += 1_500), { ...request, ...origin, host, path, status })
   }
@@ -94,11 +94,10 @@ async function aCluster(t: Test) {
     const notes = messages.flatMap(({ warning, notice }) => warning || notice || [])
     return { entries, paths: entries.map(({ path }) => path), notes }
   }
-  const setNode = (id: string, state: NodeState, logFormat = LOG_FORMAT): Promise<unknown> =>
+  const setNode = (id: string, state: NodeState): Promise<unknown> =>
     w.store.update(tx => {
       const node = tx.resolve('node', id)
-      const description = { ...node.description, logFormat }
-      tx.update('node', make(v1.Node, { ...node, description, status: { ...node.status, state } }))
+      tx.update('node', make(v1.Node, { ...node, status: { ...node.status, state } }))
     })
   for (const id of ['n1', 'n2']) await setNode(id, NodeState.NODE_READY)
   return { w, record, open, read, setNode, second }
@@ -130,6 +129,23 @@ t.test('merges the nodes in time order, and filters before the tail', async t =>
   t.match((await read({ address: 'typo.test' })).notes[0], 'no route currently matches typo.test')
   await t.rejects(read({ statuses: ['fail'] }), { code: 'InvalidArgument', message: /5xx/ })
   await t.rejects(read({ tail: 10_001 }), { code: 'InvalidArgument' })
+})
+
+t.test('lists the slow requests, once every node can select them', async t => {
+  const { w, record, read } = await aCluster(t)
+  record('n1', SHOP, 'site.test/slow', 200, 1_400)
+  record('n2', SHOP, 'site.test/timeout', 504, 60_000)
+  record('n1', SHOP, 'site.test/socket', 101, 90_000)
+  record('n2', SHOP, 'site.test/failed', 500, 999)
+  const { paths, notes } = await read({ slow: true })
+  t.same([paths, notes], [['/slow', '/timeout'], []])
+  t.same((await read({ slow: true, statuses: ['2xx'], tail: 1 })).paths, ['/slow'])
+  await w.store.update(tx => {
+    const node = tx.resolve('node', 'n2')
+    const description = { ...node.description, skeinVersion: '0.6.0' }
+    tx.update('node', make(v1.Node, { ...node, description }))
+  })
+  await t.rejects(read({ slow: true }), { code: 'FailedPrecondition', message: /skein upgrade/ })
 })
 
 t.test("a limited role reads only the requests that its stacks' routes received", async t => {
@@ -172,7 +188,7 @@ t.test("a limited role reads only the requests that its stacks' routes received"
   t.same(reused.paths, ['/blog'], 'a new token gets none of an earlier stack with the name')
 })
 
-t.test('reports a node that is down or runs an earlier release', async t => {
+t.test('reports a node that is down', async t => {
   const { record, read, setNode } = await aCluster(t)
   record('n1', SHOP, 'site.test/1')
   await setNode('n2', NodeState.DOWN)
@@ -180,8 +196,6 @@ t.test('reports a node that is down or runs an earlier release', async t => {
     paths: ['/1'],
     notes: { 1: /to n2 are not included: the node is down/ },
   })
-  await setNode('n2', NodeState.NODE_READY, LOG_FORMAT - 1)
-  t.match((await read({})).notes[1], /to n2 .* runs an earlier release/)
 })
 
 t.test('a follower gets each request once, also after resuming', async t => {
@@ -218,14 +232,12 @@ t.test('a follower gets each request once, also after resuming', async t => {
 
 t.test('the mode is validated, and kept if a client omits it', async t => {
   const { w } = await aCluster(t)
-  const admit = (accessLog: string, logFormat = LOG_FORMAT): Promise<unknown> =>
+  const admit = (accessLog: string): Promise<unknown> =>
     w.store.update(tx => {
-      tx.update('cluster', { ...tx.cluster(), logFormat })
       const proxy = admitProxySettings(tx, make(v1.ProxySettings, { accessLog }))
       const cluster = tx.cluster()
       tx.update('cluster', make(v1.Cluster, { ...cluster, spec: { ...cluster.spec, proxy } }))
     })
-  await t.rejects(admit('all', LOG_FORMAT - 1), { code: 'FailedPrecondition' })
   await t.rejects(admit('some'), /must be all, errors or off/)
   await admit(' OFF\n')
   await admit('')

@@ -3,7 +3,6 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { type AlertChannelSpecInit, v1 } from '../../../proto/index.ts'
-import { PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { DeliveryError } from '../../../services/alerts/notification.ts'
 import { type Bench, bench, caller } from './fixture.ts'
 
@@ -59,15 +58,6 @@ t.test('invalid and surplus channels are rejected', async t => {
   await t.rejects(create(cluster, { signingSecret: 'short' }), /16 to 256/)
   for (let i = 0; i < 32; i++) await create(cluster, { annotations: { name: `ops${i}` } })
   await t.rejects(create(cluster), { code: 'ResourceExhausted' })
-})
-
-t.test('nothing is stored until the upgrade is finished', async t => {
-  const cluster = await bench()
-  const { logFormat } = PREVIOUS_FORMAT
-  await cluster.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
-  await t.rejects(create(cluster), /skein upgrade --finish/)
-  const silence = { name: 'web', durationMs: 1_000 }
-  await t.rejects(cluster.control.createAlertSilence(silence, caller), /skein upgrade --finish/)
 })
 
 t.test("a test returns the receiver's response or the failure", async t => {

@@ -1,7 +1,7 @@
 // Goal: a lost volume is restored from a directory without --to if only one node can have it.
 // Method: choose the reader in clusters of one and two nodes.
 import t from 'tap'
-import { defaultReader } from '../../../manager/api/volume/backup/reader.ts'
+import { defaultReader } from '../../../manager/data/volumes/restore/select/reader.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { aNode, bench } from './fixture.ts'

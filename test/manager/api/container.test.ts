@@ -348,3 +348,19 @@ t.test(
     })
   },
 )
+
+t.test("a container's remote volume is in use", async t => {
+  const { control } = await bench()
+  const options = { type: 'nfs', o: 'addr=nas', device: ':/share' }
+  const volume = make(v1.VolumeSpec, { annotations: { name: 'share' }, options })
+  await control.createVolume(make(v1.CreateVolumeRequest, { spec: volume }), caller)
+  const VolumeOptions = { DriverConfig: { Name: 'local', Options: options } }
+  const Mounts = [{ Type: 'volume', Source: 'share', Target: '/share', VolumeOptions }]
+  const engineConfig = Buffer.from(JSON.stringify({ Image: 'redis:5', HostConfig: { Mounts } }))
+  await control.createContainer({ spec: spec('box', { engineConfig }), portRanges: [] }, caller)
+  const { users } = await control.listVolumes(make(v1.ListVolumesRequest, {}), caller)
+  t.match(users, { length: 1, 0: { containers: ['box'] } })
+  await t.rejects(control.removeVolume({ id: 'share', force: false, nodeId: '' }, caller), {
+    message: 'volume share is in use by task box',
+  })
+})

@@ -138,16 +138,15 @@ t.test('a new leader is listed as such before that is stored', async t => {
   t.equal((await control.getNode({ id: 'm2' }, caller)).node?.manager?.leader, false)
 })
 
-t.test('a restored cluster accepts no manager that would use the original backups', async t => {
+t.test('a worker that was last seen with an unsupported release is not promoted', async t => {
   const { control, store } = await bench()
   await store.update(tx => {
-    const description = make(v1.NodeDescription, { skeinVersion: '0.4.0' })
+    const description = make(v1.NodeDescription, { skeinVersion: '0.5.0' })
     tx.create('node', { ...aNode('w1'), description })
-    tx.update('cluster', { ...tx.cluster(), restores: [make(v1.RestoreRecord, {})] })
   })
   const spec = make(v1.NodeSpec, { annotations: {}, role: NodeRole.MANAGER })
   await t.rejects(
     control.updateNode({ id: 'w1', specVersion: 0, spec }, caller),
-    /restored cluster/,
+    /runs Skein 0\.5\.0, but this cluster requires 0\.6\.0 or later/,
   )
 })

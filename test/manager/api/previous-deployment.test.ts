@@ -4,7 +4,7 @@ import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { MountType, type StreamFrame, type StreamRequest, v1 } from '../../../proto/index.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
-import { COMPOSE_LABEL, STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { COMPOSE_LABEL, STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { aNode } from '../world.ts'
 import { aSpec, bench, caller } from './fixture.ts'
 

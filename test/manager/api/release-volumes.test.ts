@@ -11,7 +11,7 @@ import { SimClock } from '../../../runtime/clock.ts'
 import { duplexPair } from '../../../runtime/duplex.ts'
 import { silentLog } from '../../../runtime/log.ts'
 import { seededRandom } from '../../../runtime/random.ts'
-import { mounting, volumeOn } from '../workloads/scheduler/data-world.ts'
+import { mounting, volumeOn } from '../scheduler/data-world.ts'
 import { aNode, aTask } from '../world.ts'
 
 /** @param content state of volume v2 on its node; `failing` makes the engine return an error */

@@ -3,7 +3,7 @@
 // objects that a stack no longer declares.
 import t from 'tap'
 import { Registry } from 'prom-client'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { removeUnused } from '../../../manager/workloads/stack/lifecycle/leaving.ts'
 import { stackReconciler } from '../../../manager/workloads/stack/lifecycle/reconciler.ts'
 import { make, type InitOf } from '../../../proto/codec.ts'

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { checkDns, dnsTarget } from '../../../manager/certificates/dns-check.ts'
 import type { HttpProbe, InternetClient } from '../../../manager/certificates/internet.ts'
-import { clusterProbe } from '../../../manager/nodes/cluster-probe.ts'
+import { clusterProbe } from '../../../manager/routes/cluster-probe.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeState, v1 } from '../../../proto/index.ts'
 import { aNode, World } from '../world.ts'

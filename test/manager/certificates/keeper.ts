@@ -6,7 +6,7 @@ import {
   createSiteAuthority,
   issueSiteCertificate,
 } from '../../../manager/certificates/site-authority.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { createMemoryStore } from '../../../manager/state/store/memory-proposer.ts'
 import { type InitOf, make } from '../../../proto/codec.ts'
 import { type SiteCertificate, v1 } from '../../../proto/index.ts'

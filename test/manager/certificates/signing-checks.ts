@@ -1,6 +1,6 @@
 // Scenarios in which the leader signs certificates. They run with both Node and openssl.
 import type { Test } from 'tap'
-import { buildRouteTable } from '../../../manager/nodes/routes/table.ts'
+import { buildRouteTable } from '../../../manager/routes/table.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { DAY_MS, KeeperBench } from './keeper.ts'

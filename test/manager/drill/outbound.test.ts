@@ -10,9 +10,8 @@ import { drillState } from '../../../manager/drill/state.ts'
 import { Manager } from '../../../manager/manager.ts'
 import { authorityOf } from '../../../manager/nodes/ca/authority.ts'
 import { createRootCa } from '../../../manager/nodes/ca/root.ts'
-import { requireCompatibleRelease } from '../../../manager/nodes/role/earlier-release.ts'
 import { createMemoryStore } from '../../../manager/state/store/memory-proposer.ts'
-import { readRestorable, restoredState } from '../../../manager/data/cluster-restore/state.ts'
+import { readRestorable, restoredState } from '../../../manager/cluster-backup/restore/state.ts'
 import { encodeSnapshot } from '../../../manager/state/store/snapshot.ts'
 import { make } from '../../../proto/codec.ts'
 import { NodeRole, v1 } from '../../../proto/index.ts'
@@ -167,8 +166,6 @@ t.test('a drill does not', async t => {
     spec: { annotations: { name: 'default' }, externalCas: [SIGNER] },
   })
   await t.rejects(control.updateCluster(update, caller), /--drill/)
-  const older = { name: 'h2', remedy: 'join again', keepsRestores: false }
-  t.throws(() => requireCompatibleRelease(cluster, LOG_FORMAT, older), /older release/)
 })
 
 t.test('every client method checks for a drill when it is called', async t => {

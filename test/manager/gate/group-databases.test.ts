@@ -1,7 +1,7 @@
 // Goal: a replicated database keeps its quorum through deploys and restores, and is told the truth.
 // Method: run the leader's loops in virtual time, and count the running members after every commit.
 import t, { type Test } from 'tap'
-import { restoreInPlace } from '../../../manager/api/volume/backup/restore-in-place.ts'
+import { restoreInPlace } from '../../../manager/relocation/restore/in-place.ts'
 import { make } from '../../../proto/codec.ts'
 import { BackupPhase, NodeAvailability, TaskState, UpdateOrder, v1 } from '../../../proto/index.ts'
 import { problemsIn } from '../../services/status/support.ts'

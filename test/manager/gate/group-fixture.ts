@@ -7,7 +7,7 @@ import {
   TaskState,
   type Volume,
 } from '../../../proto/index.ts'
-import { isDesired, observedState } from '../../../services/model/task.ts'
+import { isDesired, observedState } from '../../../services/task/task.ts'
 import { aStack, spec } from '../workloads/stack/fixture.ts'
 
 const volumeLabels = { 'com.docker.stack.namespace': 'shop' }

@@ -6,7 +6,7 @@ import type { ControlDeps } from '../../../manager/api/deps.ts'
 import type { InternetClient, InternetResponse } from '../../../manager/certificates/internet.ts'
 import { gitLinks } from '../../../manager/git/links.ts'
 import type { GitDeployRequest, GitRunner } from '../../../manager/git/runner.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   type GitLinkSpecInit,

@@ -3,7 +3,7 @@
 // Method: run the leader's loops and the Control API in virtual time, with a scripted repository.
 import t, { type Test } from 'tap'
 import { TaskState } from '../../../proto/index.ts'
-import { isJobTask } from '../../../services/model/task.ts'
+import { isJobTask } from '../../../services/task/task.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP, web } from './fixture.ts'

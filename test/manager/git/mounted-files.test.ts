@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { MountType, v1 } from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, web } from './fixture.ts'

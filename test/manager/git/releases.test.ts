@@ -3,9 +3,9 @@
 import t, { type Test } from 'tap'
 import { withAttempt, withPin } from '../../../manager/git/attempt.ts'
 import type { GitDeployRequest } from '../../../manager/git/runner.ts'
-import { RESTORED } from '../../../manager/data/cluster-restore/state.ts'
+import { RESTORED } from '../../../manager/cluster-backup/restore/state.ts'
 import { make } from '../../../proto/codec.ts'
-import { type GitLink, GitState, NodeRole, v1 } from '../../../proto/index.ts'
+import { type GitLink, GitState, v1 } from '../../../proto/index.ts'
 import { linkFindings, linkOutcome } from '../../../services/git/link-text.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
@@ -111,17 +111,13 @@ t.test('--force confirms the requested commit, not the newest', async t => {
   }
 })
 
-t.test('a manager of 0.4 never replaces a requested commit with the newest', async t => {
+t.test('a requested commit stays deployed in a link that was stored without its pin', async t => {
   const s = await start(t)
   await s.sync({ commit: A })
   await s.edit(link => withPin(link, undefined))
   await s.run(35 * SECOND)
-  t.equal(s.image(), 'v1', 'the commit stays if the new field is dropped')
-  const description = { skeinVersion: '0.4.0' }
-  const node = make(v1.Node, { id: 'old', spec: { role: NodeRole.MANAGER }, description })
-  await s.w.store.update(tx => tx.create('node', node))
-  await t.rejects(s.sync({ commit: A }), /0\.5 on every manager/)
-  t.notOk((await s.status()).syncsCommits)
+  t.equal(s.image(), 'v1')
+  t.ok((await s.status()).syncsCommits, 'clients of 0.6 check this field')
 })
 
 t.test('a variable applies to the running commit while the newest is broken', async t => {

@@ -1,7 +1,7 @@
 // Goal: the links of a restored cluster neither deploy nor report until a user resumes them.
 // Method: back up the store during an attempt, and give the restored link to a new leader.
 import t from 'tap'
-import { restoredState } from '../../../manager/data/cluster-restore/state.ts'
+import { restoredState } from '../../../manager/cluster-backup/restore/state.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../manager/state/store/snapshot.ts'
 import { make } from '../../../proto/codec.ts'
 import { type GitLink, v1 } from '../../../proto/index.ts'

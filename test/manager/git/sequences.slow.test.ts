@@ -3,7 +3,7 @@
 // loops in virtual time. Then end the delay and the pause, and compare with a model.
 import t, { type Test } from 'tap'
 import type { GitDeployRequest } from '../../../manager/git/runner.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP } from './fixture.ts'

@@ -3,7 +3,6 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { PREVIOUS_FORMAT } from '../../../proto/log-format.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, web } from './fixture.ts'
@@ -88,11 +87,8 @@ t.test('a secret that a link was set up from cannot be mounted', async t => {
   await t.rejects(s.control.createService({ spec: reader }, caller), /cannot be mounted/)
 })
 
-t.test('a link needs a role that can deploy, and a finished upgrade', async t => {
+t.test('a link needs a role that can deploy', async t => {
   const s = await start(t)
   await t.rejects(s.link({ roles: ['viewer'] }), /"view" and "deploy" permissions on stack shop/)
   await t.rejects(s.link({ roles: ['unknown'] }), { code: 'NotFound' })
-  const { logFormat } = PREVIOUS_FORMAT
-  await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
-  await t.rejects(s.link(), /upgrade --finish/)
 })

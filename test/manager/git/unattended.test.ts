@@ -2,7 +2,7 @@
 // Method: push one mistake at a time to a linked database, in virtual time.
 import t, { type Test } from 'tap'
 import { MountType, type ServiceSpecInit } from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { aSpec, caller } from '../api/fixture.ts'
 import { SECOND } from '../world.ts'
 import { aLinkedStack, SHOP } from './fixture.ts'

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { SECOND } from '../world.ts'
 import { aLeader, MINUTE } from './fixture.ts'
 

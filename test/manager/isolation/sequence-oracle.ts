@@ -2,10 +2,10 @@
 // privileged task may run, and be reached, only as an administrator declared it. This file uses
 // none of the authorization code that it checks.
 import { openMeshPorts } from '../../../manager/nodes/dispatcher/open-ports.ts'
-import { resolveRoutes } from '../../../manager/nodes/routes/entries.ts'
+import { resolveRoutes } from '../../../manager/routes/entries.ts'
 import type { ReadTx, Store } from '../../../manager/state/store/types.ts'
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 
 const isLive = ({ status }: Task): boolean => (status?.state ?? 0) <= TaskState.RUNNING
 const isPrivileged = ({ spec }: Task): boolean => spec?.container?.privileged === true

@@ -3,7 +3,7 @@
 // shows the outcome without the wait.
 import t, { type Test } from 'tap'
 import { NodeAvailability, type StreamRequest, TaskState } from '../../../proto/index.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { DataWorld } from '../data/volumes/data-world.ts'
 import { serveEngine } from '../data/volumes/fake-engine.ts'
 import { SECOND } from '../world.ts'

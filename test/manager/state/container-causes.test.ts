@@ -13,6 +13,7 @@ t.test('a container’s task can replace only a task of the same container', asy
     whyCreated(taskOf('new', 'web'), {
       get: () => undefined,
       tasksOfSlot: () => [],
+      byName: () => [],
       tasksOnNode: () => [other],
     })
   t.not(causeWith(taskOf('old', 'db')).id, 'old')

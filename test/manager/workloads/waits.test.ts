@@ -1,10 +1,10 @@
 // Goal: whatever holds up a service is reported with its real reason, and costs no writes.
 // Method: deploy to the leader's loops with in-memory agents, and read what a client would.
 import t, { type Test } from 'tap'
-import { explain } from '../../../manager/workloads/scheduler/explain.ts'
+import { explain } from '../../../manager/scheduler/explain.ts'
 import { type Task, type Wait, WaitReason } from '../../../proto/index.ts'
 import { byId } from '../../../runtime/collections.ts'
-import { waitText } from '../../../services/model/wait.ts'
+import { waitText } from '../../../services/wait/wait.ts'
 import { serviceWaits } from '../../../services/status/waits.ts'
 import { aLeader, type Any, MINUTE, ROOT } from '../isolation/fixture.ts'
 import type { ReadTx } from '../../../manager/state/store/types.ts'

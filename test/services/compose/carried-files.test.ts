@@ -16,14 +16,14 @@ import { parseCompose } from '../../../services/compose/parse.ts'
 import { locate } from '../../../services/compose/request/locate.ts'
 import { deployRequest } from '../../../services/compose/request/request.ts'
 import { type Stack, STACK_LABEL } from '../../../services/compose/stack.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
 import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
 import { serviceSpecObject } from '../../../services/docker/swarm/write-service.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
 import { validateService } from '../../../services/spec/validate.ts'
 import { bench, caller } from '../../manager/api/fixture.ts'
-import { withoutEntries } from '../../../services/model/carried-files.ts'
-import { exclusiveReason } from '../../../services/model/overlap.ts'
+import { withoutEntries } from '../../../services/project/carried-files.ts'
+import { exclusiveReason } from '../../../services/task/overlap.ts'
 
 /**
  * Creates a project directory. Each value is a file's content, `-> target` for a symlink, or `dir`.

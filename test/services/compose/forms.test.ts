@@ -10,9 +10,7 @@ import { decodeText } from '../../../services/format/text-file.ts'
 
 const TEXT = 'services:\n  web:\n    image: x\n    environment:\n      CITY: Köln\n'
 const read = (bytes: Uint8Array | string): string => {
-  const text = decodeText(typeof bytes === 'string' ? Buffer.from(bytes) : bytes, {
-    quotesInput: true,
-  })
+  const text = decodeText(typeof bytes === 'string' ? Buffer.from(bytes) : bytes)
   const stack = parseCompose(text, { fileName: 'c.yml', env: {}, projectName: 'app' })
   return (stack.services.get('web')?.task?.container?.env ?? []).join()
 }
@@ -27,7 +25,7 @@ t.test('accepts common encodings and line endings', async t => {
   t.equal(read(TEXT.replaceAll('\n', '\r')), 'CITY=Köln', 'classic Mac OS line endings')
   t.throws(
     () => read(Buffer.from(TEXT, 'latin1')),
-    /^line 5 is not valid UTF-8 \(decoded as Windows-1252: CITY: Köln\); save the file as UTF-8$/,
+    /^line 5 is not valid UTF-8; save the file as UTF-8$/,
   )
 })
 

@@ -189,7 +189,7 @@ t.test('uploads small read-only files as configs', async t => {
   const { stack } = await locate(parsed.stack, {
     files: { fileName: '/srv/compose.yml', directory: '/srv', env: {}, ...files },
     nodeId: async () => '',
-    locatePaths: async () => ({ locations: [], carried: [] }),
+    locatePaths: async () => ({ locations: [], carried: ['./my.conf', './conf.d'] }),
   })
   const container = withDefaults(stack.services.get('w') ?? {}).task?.container
   t.same(

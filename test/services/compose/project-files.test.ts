@@ -6,7 +6,6 @@ import { withProjectFiles } from '../../../services/compose/deploy/steps.ts'
 import { stepLines } from '../../../cli/stack/steps.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, v1 } from '../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../proto/log-format.ts'
 import { parseCompose } from '../../../services/compose/parse.ts'
 import {
   type ClassifiedStack,
@@ -21,8 +20,8 @@ import {
   withContainer,
 } from '../../../services/compose/stack.ts'
 import { bundles } from '../../../services/compose/x-skein/carried-files.ts'
-import { PATH_LABEL } from '../../../services/model/bound-volume.ts'
-import { isChange } from '../../../services/model/stack-steps.ts'
+import { PATH_LABEL } from '../../../services/data/bound-volume.ts'
+import { isChange } from '../../../services/stack/steps.ts'
 import { bench, caller } from '../../manager/api/fixture.ts'
 
 const SITE = '  web: { image: "x:1", volumes: ["./site:/site:ro"] }\n'
@@ -46,9 +45,8 @@ function encodingOf(located: ClassifiedStack): string {
   return mount?.type !== MountType.TMPFS ? 'data' : mount.bundle ? 'bundle' : 'inline'
 }
 
-async function cluster(logFormat = LOG_FORMAT) {
+async function cluster() {
   const { control, store } = await bench()
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
   const classify = (text: string, files?: ComposeOptions, client: Partial<DeployClient> = {}) =>
     locate(parseCompose(`services:\n${text}`, files ?? site(0)), {
       ...(files && { files }),
@@ -146,17 +144,6 @@ t.test('a path leaves its volume only if that is outdated or the file says so', 
   t.same((await classify(SITE, file)).locations, [], 'a file cannot use the volume of a directory')
   await deploy(await classify(SITE + kind('files'), site(1)))
   t.equal(encodingOf(await classify(SITE, site(101))), 'bundle', 'it does not return to the volume')
-})
-
-t.test('until the upgrade is finished, only small paths are project files', async t => {
-  const { classify, createVolume, plan } = await cluster(5)
-  const large = await classify(SITE, site(101), { isOutdated: async () => true })
-  t.equal(encodingOf(large), 'data')
-  t.match(await plan(large), /skein upgrade --finish/)
-  await t.rejects(classify(SITE + kind('files'), site(101)), /skein upgrade --finish/)
-  await createVolume()
-  const small = await classify(SITE, site(1))
-  t.same([encodingOf(small), small.locations], ['inline', []])
 })
 
 t.test('small files at an absolute path are not looked up on the nodes', async t => {
@@ -265,7 +252,7 @@ t.test('world-readable files belong to root, whoever deploys them', async t => {
 })
 
 t.test('files that 0.3 deployed keep their owner until their permissions change', async t => {
-  const { classify, deploy } = await cluster(5)
+  const { classify, deploy } = await cluster()
   const located = await classify(SITE, checkout(1_001, 0o002))
   const { mounts, configs } = specOf(located).task!.container!
   const old = withContainer(specOf(located), {
@@ -279,14 +266,6 @@ t.test('files that 0.3 deployed keep their owner until their permissions change'
   for (const files of [checkout(1_001, 0o002), checkout(0, 0o022)])
     t.same((await deploy(await classify(SITE, files))).steps.filter(isChange), [])
   t.equal(ownersOf(await classify(SITE, checkout(1_001, 0o222))), '0:0 555, 0:0 444')
-})
-
-t.test('finishing the upgrade is not offered as the fix for a path on a node', async t => {
-  const { classify } = await cluster(5)
-  const locations = [{ name: './site', nodeId: 'n1', path: '/app/site' }]
-  const locatePaths = async () => make(v1.LocatePathsResponse, { locations })
-  const { dataReasons } = await classify(SITE, site(101), { locatePaths })
-  t.match(dataReasons.get('./site'), /^it is mounted from a node; .*"kind: files"/)
 })
 
 /** A project in which /app/site has one file, and a subdirectory with this many files. */
@@ -310,8 +289,8 @@ t.test('.git is left out, unless the deployed service has it', async t => {
 })
 
 t.test('a path that was data in 0.3 because of the size of .git stays data', async t => {
-  const { classify, createVolume, deploy } = await cluster(5)
+  const { classify, createVolume, deploy } = await cluster()
   await createVolume()
-  await deploy(await classify(SITE, site(101)))
+  await deploy(await classify(SITE + kind('data'), site(101)))
   t.equal(encodingOf(await classify(SITE, clone(200))), 'data')
 })

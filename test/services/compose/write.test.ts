@@ -34,6 +34,7 @@ const NOT_IN_COMPOSE = {
     PullOptions.registryAuth Mount.bundle Mount.bindVolume
     Mount.imageId Mount.imageContent Mount.imageDigest
     Placement.platforms Platform.architecture Platform.os TaskSpec.forceUpdate
+    UpdateConfig.sharesData UpdateConfig.sharesData=0 NetworkSpec.sealed NetworkSpec.sealed=0
     UpdateConfig.defaultOrder=0 PreStart.serviceImage StepImage.registryAuth StepImage.version
     ImageVersion.id ImageVersion.content ImageVersion.digest`,
   'only in the Docker API': `ServiceSpec.explicitZeroWindow ServiceSpec.explicitZeroWindow=0
@@ -41,6 +42,7 @@ const NOT_IN_COMPOSE = {
     UpdateConfig.monitorNs NetworkAttachmentSpec.gatewayPriority NetworkAttachmentSpec.links
     NetworkAttachmentSpec.mac GenericResource.names`,
   'stored as an absent field': `ServiceSpec.priority=0 UpdateConfig.monitorSet=0
+    Schedule.scheduledOnly=0
     UpdateConfig.orderSet=0 RestartPolicy.unlessCompleted=0 RestartPolicy.unlessFailed=0
     Mount.imageId=0 Mount.imageContent=0 Mount.imageDigest=0 RolloutHook.force=0
     ContainerSpec.preStart=0 PreStart.serviceImage=0 PreStartStep.image=0 PreStartStep.overrides=0`,

@@ -39,13 +39,9 @@ t.test('`until` of a prune is a duration, Unix seconds or a date', async t => {
   for (const text of ['', '1d', '2020-13-01']) t.throws(() => read(text), /failed to parse/, text)
 })
 
-t.test(
-  'reads old and new values from the event fields, or from the previous release’s message',
-  async t => {
-    const update = { kind: 'service', action: 'update' }
-    const changed = { Actor: { Attributes: { 'replicas.old': '2', 'replicas.new': '3' } } }
-    const fields = { from: '2', to: '3' }
-    t.has(eventObject(make(v1.Event, { ...update, fields, message: 'any words' })), changed)
-    t.has(eventObject(make(v1.Event, { ...update, message: '2 replicas → 3 replicas' })), changed)
-  },
-)
+t.test('reads old and new values from the event fields', async t => {
+  const update = { kind: 'service', action: 'update' }
+  const changed = { Actor: { Attributes: { 'replicas.old': '2', 'replicas.new': '3' } } }
+  const fields = { from: '2', to: '3' }
+  t.has(eventObject(make(v1.Event, { ...update, fields, message: 'any words' })), changed)
+})

@@ -10,7 +10,7 @@ import { MountType, type ServiceSpec, type ServiceSpecInit, v1 } from '../../../
 import { readServiceSpec } from '../../../services/docker/swarm/read-service.ts'
 import { serviceSpecObject } from '../../../services/docker/swarm/write-service.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
-import { withTrueMounts } from '../../../services/model/bound-volume.ts'
+import { withTrueMounts } from '../../../services/data/bound-volume.ts'
 
 const word = fc.stringMatching(/^[a-z][a-z0-9]{0,7}$/)
 const words = fc.array(word, { maxLength: 3 })

@@ -4,7 +4,7 @@ import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { errorExcerpt, lastLinesWithError } from '../../../services/logs/crash-output.ts'
-import { crashText } from '../../../services/model/crash.ts'
+import { crashText } from '../../../services/task/crash.ts'
 
 const ENDINGS: Readonly<Record<string, string>> = {
   Node: `node:internal/process/promises:391

@@ -38,6 +38,7 @@ const anyEndpoint = (taskId: string) =>
       ports: fc.constantFrom([], [{ target: 80 }]),
       project: fc.constantFrom('', 'shop'),
       namedNetworks: fc.nat(1),
+      internal: fc.constantFrom(undefined, true),
       nameservers: fc.constantFrom([], ['10.0.0.53']),
       links: fc.constantFrom([], ['db:sql']),
       routePorts: fc.constantFrom([], [0, 80]),

@@ -5,7 +5,7 @@ import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../proto/index.ts'
 import { withDefaults } from '../../../services/spec/defaults.ts'
-import { isDirty } from '../../../services/model/outdated.ts'
+import { isDirty } from '../../../services/task/outdated.ts'
 import { describeChange, diffSpecs, replacesTasks } from '../../../services/spec/diff.ts'
 import { summarizeSpecs } from '../../../services/spec/summary.ts'
 

@@ -3,7 +3,7 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
-import { NODE } from '../../../services/fields/objects.ts'
+import { NODE } from '../../../services/permissions/objects.ts'
 import { aCluster } from '../../manager/workloads/rollout/cluster.ts'
 import { problemsIn } from './support.ts'
 

@@ -17,7 +17,7 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { certificateFinding } from '../../../services/status/domains.ts'
 import { caller } from '../../manager/api/fixture.ts'
 import { aNetwork, aNode, aService, aTask } from '../../manager/world.ts'

@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { AlertLoop } from '../../../manager/alerts/loop.ts'
 import { currentProblems } from '../../../manager/api/cluster/problems.ts'
 import { controlHandlers } from '../../../manager/api/control.ts'
-import { loopDeps } from '../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../manager/controller/loop.ts'
 import { make } from '../../../proto/codec.ts'
 import {
   MountType,
@@ -15,7 +15,7 @@ import {
   UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
-import { migrationText, watchText } from '../../../services/model/watch-text.ts'
+import { migrationText, watchText } from '../../../services/release/watch-text.ts'
 import { caller } from '../../manager/api/fixture.ts'
 import { aNetwork, aWorld } from '../../manager/world.ts'
 import { problemsIn } from './support.ts'
@@ -179,5 +179,5 @@ t.test('the crash loop of an update that failed on 0.4 comes with the rollback',
 
 t.test('an adopted update is not blamed on its image', async t => {
   const service = make(v1.Service, { watch: { migratedSlots: ['1'] } })
-  t.match(migrationText(service), /because the update began on an earlier version of Skein$/)
+  t.match(migrationText(service), /because it is unknown whether the update has changed the data$/)
 })

@@ -13,8 +13,8 @@ import {
   WaitReason,
 } from '../../../proto/index.ts'
 import { byId } from '../../../runtime/collections.ts'
-import { retirementFields } from '../../../services/model/stored-waits.ts'
-import { waitOf, waitText } from '../../../services/model/wait.ts'
+import { retirementFields } from '../../../services/wait/stored.ts'
+import { waitOf, waitText } from '../../../services/wait/wait.ts'
 import { backgroundWaits, serviceWaits } from '../../../services/status/waits.ts'
 import { aNode, aService, aTask } from '../../cli/builders.ts'
 
@@ -91,12 +91,12 @@ t.test('a task waits for the fencing of the node that has its exclusive volume',
   t.equal(deadline(true), 0, 'a host that runs without its daemon is never fenced')
 })
 
-t.test('a stored record counts only while it matches the text that 0.5 maintains', async t => {
+t.test('the stored waits of a move and of a pruned service are reported', async t => {
   const moveWait = waitOf(WaitReason.WAIT_GROUP, { subject: 'db.2', detail: 'of group db' })
-  const moving = (moveObstacle: string): readonly Wait[] =>
-    waits(web, [pending(web, { storage: { awaitsDataFrom: 'n1', moveObstacle, moveWait } })])
-  t.same(moving(waitText(moveWait)), [moveWait])
-  t.match(moving('n1 is down'), [{ reason: WaitReason.WAIT_PLACEMENT }])
+  const moving = (obstacle: object): readonly Wait[] =>
+    waits(web, [pending(web, { storage: { awaitsDataFrom: 'n1', ...obstacle } })])
+  t.same(moving({ moveObstacle: waitText(moveWait), moveWait }), [moveWait])
+  t.match(moving({ moveObstacle: 'n1 is down' }), [{ reason: WaitReason.WAIT_PLACEMENT }])
 
   const wait = waitOf(WaitReason.WAIT_RETIREMENT, { subject: 'api', service: 'web' })
   const pruned = (fields: object): readonly Wait[] =>
@@ -104,8 +104,10 @@ t.test('a stored record counts only while it matches the text that 0.5 maintains
   t.equal(retirementFields(wait).waitsFor, 'api can take over')
   t.same(pruned({}), [wait])
   t.same(
-    pruned({ waitsFor: 'pg can start' }).map(each => waitText(each)),
-    ['keeps serving until pg can start; to remove it sooner, run: skein service rm web'],
+    pruned({ waitsFor: '', wait: null }).map(each => waitText(each)),
+    [
+      'keeps serving until its successor can take over; to remove it sooner, run: skein service rm web',
+    ],
   )
 })
 

@@ -5,7 +5,7 @@
 import t, { type Test } from 'tap'
 import { NodeAvailability, type ServiceSpecInit, v1 } from '../../../proto/index.ts'
 import { make } from '../../../proto/codec.ts'
-import { isRunnable } from '../../../services/model/task.ts'
+import { isRunnable } from '../../../services/task/task.ts'
 import { routeTo } from '../specs.ts'
 import { replicated } from '../scenarios/stage.ts'
 import { lineOf, MINUTE, type Rig, withRig } from './rig.ts'

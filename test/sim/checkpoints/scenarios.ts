@@ -1,8 +1,8 @@
 // Scenarios in which a stack under load is released, rolled back with its data, and rolled forward
 // again. checker.ts has the rules.
 import { sleep } from '../../../runtime/clock.ts'
-import { KEEP_DEFAULT } from '../../../services/model/checkpoint.ts'
-import { ORDER_LIMIT_MS } from '../../../services/model/stack-order.ts'
+import { KEEP_DEFAULT } from '../../../services/data/checkpoint.ts'
+import { ORDER_LIMIT_MS } from '../../../services/stack/order.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { runScripts } from '../releases/site.ts'

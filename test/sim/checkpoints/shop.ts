@@ -8,8 +8,8 @@ import {
   v1,
 } from '../../../proto/index.ts'
 import { sleep } from '../../../runtime/clock.ts'
-import { isBusy } from '../../../services/model/checkpoint.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { isBusy } from '../../../services/data/checkpoint.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { Client, type Request } from '../client.ts'
 import type { World } from '../cluster.ts'
 import type { SimEngine } from '../engine.ts'

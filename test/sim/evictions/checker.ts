@@ -16,7 +16,7 @@ import {
   isTerminal,
   observedState,
   taskName,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 
 /**
  * How often a slot may evict while no service or node changes. It can take more than one attempt if

@@ -18,7 +18,7 @@ import {
   observedState,
   stateName,
   taskName,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 import { ElectingWorld, GIB, sized } from '../../manager/workloads/priority/world.ts'
 import type { Report } from '../run.ts'
 import { EvictionChecker } from './checker.ts'

@@ -40,7 +40,7 @@ export const ASSIGNMENTS: readonly Mistake[] = [
     scenario: 'cut-off-writer',
     reports: /is written by task/,
     edits: [
-      edit('services/model/fencing.ts', 'FENCED_AFTER_MS = 60_000', 'FENCED_AFTER_MS = 1_000'),
+      edit('services/data/fencing.ts', 'FENCED_AFTER_MS = 60_000', 'FENCED_AFTER_MS = 1_000'),
     ],
   },
   {

@@ -1,6 +1,7 @@
 import { edit, type Mistake } from './mistake.ts'
 
-const RESTORE = 'manager/workloads/checkpoints/restore.ts'
+const RESTORE = 'manager/data/checkpoints/restore.ts'
+const ROLLBACK = 'manager/workloads/stack/undo/operation.ts'
 
 export const CHECKPOINTS: readonly Mistake[] = [
   {
@@ -19,19 +20,25 @@ export const CHECKPOINTS: readonly Mistake[] = [
     name: 'a checkpoint is restored while tasks are running',
     scenario: 'checkpoints',
     reports: /the data under task|the set-aside data has/,
-    edits: [edit(RESTORE, 'const task = runningTask(tx, restoring)', 'const task = undefined')],
+    edits: [edit(ROLLBACK, 'const task = runningTask(tx, restoring)', 'const task = undefined')],
   },
   {
     name: 'a checkpoint counts as restored when the first node has finished',
     scenario: 'checkpoints-outages',
     reports: /the (set-aside|restored) data has/,
-    edits: [edit(RESTORE, 'if (nodeIds.length > 0)', 'if (finished.size === 0)')],
+    edits: [
+      edit(
+        'manager/data/operation/step.ts',
+        'if (pending.length === 0)',
+        'if (pending.length < states.length)',
+      ),
+    ],
   },
   {
     name: 'a cancelled rollback does not put back what it has exchanged for a checkpoint',
     scenario: 'checkpoints',
     reports: /the data under task|checkpoint \w+ has records/,
-    edits: [edit('manager/workloads/checkpoints/restorer.ts', ': Step.REVERT', ': Step.EXCHANGE')],
+    edits: [edit(ROLLBACK, 'send(Step.REVERT)', 'send(Step.EXCHANGE)')],
   },
   {
     name: 'a checkpoint is restored without its code',
@@ -50,8 +57,8 @@ export const CHECKPOINTS: readonly Mistake[] = [
     scenario: 'checkpoints',
     reports: /belongs to no checkpoint/,
     edits: [
-      edit('manager/workloads/checkpoints/sweeper.ts', '[...unused].map(copy => ({ copy }))', '[]'),
-      edit('manager/workloads/checkpoints/sweeper.ts', 'if (unused.size === 0) ', ''),
+      edit('manager/data/checkpoints/sweeper.ts', '[...unused].map(copy => ({ copy }))', '[]'),
+      edit('manager/data/checkpoints/sweeper.ts', 'if (unused.size === 0) ', ''),
     ],
   },
 ]

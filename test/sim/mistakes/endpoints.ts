@@ -11,7 +11,7 @@ export const ENDPOINTS: readonly Mistake[] = [
     reports: /is let go after \d+ ms/,
     edits: [
       edit(
-        'services/model/task-withdrawal.ts',
+        'services/task/withdrawal.ts',
         'if (senders.length > 0 && nowMs < ackDeadlineMs(task, senders)) return undefined',
         '',
       ),
@@ -23,7 +23,7 @@ export const ENDPOINTS: readonly Mistake[] = [
     reports: /is let go after \d+ ms/,
     edits: [
       edit(
-        'services/model/task-withdrawal.ts',
+        'services/task/withdrawal.ts',
         'sender.isConnected) ? SLOW_TABLE_LIMIT_MS',
         'sender.isConnected) ? TABLE_LIMIT_MS',
       ),

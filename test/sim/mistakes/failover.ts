@@ -25,7 +25,7 @@ export const FAILOVER: readonly Mistake[] = [
     reports: /is written by task/,
     edits: [
       edit(
-        'manager/workloads/failover/decide.ts',
+        'manager/relocation/failover/decide.ts',
         "if (risk !== '' && mode !== 'forced')",
         'if (false)',
       ),

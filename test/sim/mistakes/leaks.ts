@@ -17,11 +17,7 @@ export const LEAKS: readonly Leak[] = [
   {
     name: 'the revision history limit is ignored',
     reports: [/^revision objects: grew/m, /^revision bytes: grew/m],
-    edit: edit(
-      'manager/workloads/revisions/history.ts',
-      'Math.max(0, unpinned.length - limit)',
-      '0',
-    ),
+    edit: edit('manager/revisions/history.ts', 'Math.max(0, unpinned.length - limit)', '0'),
   },
   {
     name: 'revoked certificates never expire',
@@ -40,7 +36,7 @@ export const LEAKS: readonly Leak[] = [
   {
     name: 'control loop timers keep running after leadership is lost',
     reports: [/^timers: \d+ left/m],
-    edit: edit('manager/loops/reconciler.ts', 'this.#cancelResync?.()', ''),
+    edit: edit('manager/controller/reconciler.ts', 'this.#cancelResync?.()', ''),
   },
   {
     name: 'agents keep a file for each removed task',

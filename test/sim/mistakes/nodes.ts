@@ -10,7 +10,7 @@ export const NODES: readonly Mistake[] = [
     scenario: 'hanging-engine',
     reports: /hangs, and the node is in state/,
     edits: [
-      edit('services/model/node.ts', 'if (problems.length === 0)', 'if (problems.length >= 0)'),
+      edit('services/node/node.ts', 'if (problems.length === 0)', 'if (problems.length >= 0)'),
     ],
   },
   {

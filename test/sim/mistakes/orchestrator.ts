@@ -99,7 +99,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     reports: /0 tasks are to run, not 1/,
     edits: [
       edit(
-        'services/model/restart.ts',
+        'services/task/restart.ts',
         'state === TaskState.FAILED ||',
         'state >= TaskState.SHUTDOWN ||',
       ),
@@ -110,11 +110,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     scenario: 'constrained-global',
     reports: /5 tasks are to run, not 2/,
     edits: [
-      edit(
-        'services/model/task-constraints.ts',
-        'if (texts.length === 0) return true',
-        'return true',
-      ),
+      edit('services/task/constraints.ts', 'if (texts.length === 0) return true', 'return true'),
     ],
   },
   {
@@ -123,7 +119,7 @@ export const ORCHESTRATOR: readonly Mistake[] = [
     reports: /slots are updated at once|is stopped before its successor is ready/,
     edits: [
       edit(
-        'services/model/task-constraints.ts',
+        'services/task/constraints.ts',
         'const own = task.spec?.placement?.constraints ?? []',
         'const own = current',
       ),

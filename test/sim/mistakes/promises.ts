@@ -20,9 +20,9 @@ export const PROMISES: readonly Mistake[] = [
     reports: /finds volume .* empty/,
     edits: [
       edit(
-        'manager/data/volumes/move/step.ts',
-        "if (!progress.isSettled) return { do: 'copy', last: true }",
-        "return { do: 'commit' }",
+        'manager/data/operation/peer-source.ts',
+        'await copyData(deps, member, { before, last: true }, context)',
+        '',
       ),
     ],
   },
@@ -31,7 +31,7 @@ export const PROMISES: readonly Mistake[] = [
     scenario: 'group-maintenance',
     reports: /is stopped while .* of its group is down/,
     edits: [
-      edit('manager/data/volumes/move/step.ts', ' || groupWait !== undefined', ''),
+      edit('manager/data/operation/step.ts', 'report || wait ||', 'report ||'),
       edit('manager/gate/stop.ts', 'if (wait) return wait', ''),
     ],
   },

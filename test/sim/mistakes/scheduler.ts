@@ -8,7 +8,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /its tasks reserve/,
     edits: [
       edit(
-        'manager/workloads/scheduler/node-info.ts',
+        'manager/scheduler/node-info.ts',
         'if (occupant.holds) {\n      this.#hold(occupant.held)',
         'if (occupant.holds) {',
       ),
@@ -20,11 +20,11 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /eviction cycle/,
     edits: [
       edit(
-        'manager/workloads/scheduler/priority/held-places.ts',
+        'manager/scheduler/priority/held-places.ts',
         'of ordered) {',
         "of ordered.filter(({ kind }) => kind !== 'claim')) {",
       ),
-      edit('manager/workloads/scheduler/place-all.ts', '=> b - a)', '=> a - b)'),
+      edit('manager/scheduler/place-all.ts', '=> b - a)', '=> a - b)'),
     ],
   },
   {
@@ -33,7 +33,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /takes the place of/,
     edits: [
       edit(
-        'manager/workloads/scheduler/priority/place.ts',
+        'manager/scheduler/priority/place.ts',
         ': restartPlace(service, tasks, next)',
         ': undefined',
       ),
@@ -45,13 +45,13 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /not of lower priority/,
     edits: [
       edit(
-        'manager/workloads/scheduler/priority/plan.ts',
+        'manager/scheduler/priority/plan.ts',
         'view.priorityOf(other) < priority',
         'view.priorityOf(other) <= priority',
       ),
       // Without this edit, the transaction would reject the eviction.
       edit(
-        'manager/workloads/scheduler/priority/evictions.ts',
+        'manager/scheduler/priority/evictions.ts',
         'priorityOf(service) < priority',
         'priorityOf(service) <= priority',
       ),
@@ -62,11 +62,7 @@ export const SCHEDULER: readonly Mistake[] = [
     scenario: 'priorities',
     reports: /is stopped, although no user asked for it/,
     edits: [
-      edit(
-        'manager/workloads/scheduler/priority/evictions.ts',
-        'forTaskId: evictor.id',
-        "forTaskId: ''",
-      ),
+      edit('manager/scheduler/priority/evictions.ts', 'forTaskId: evictor.id', "forTaskId: ''"),
     ],
   },
   {
@@ -75,7 +71,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /which does not satisfy/,
     edits: [
       edit(
-        'manager/workloads/scheduler/filters/node-filters.ts',
+        'manager/scheduler/filters/node-filters.ts',
         'create: constraints,',
         'create: () => undefined,',
       ),
@@ -87,12 +83,12 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /which takes no tasks/,
     edits: [
       edit(
-        'manager/workloads/scheduler/node-info.ts',
+        'manager/scheduler/node-info.ts',
         'this.node.status?.state === NodeState.NODE_READY && availability === NodeAvailability.ACTIVE',
         'this.node.status?.state === NodeState.NODE_READY && availability !== undefined',
       ),
       edit(
-        'manager/workloads/scheduler/write-placement.ts',
+        'manager/scheduler/write-placement.ts',
         "isPending(current) && acceptsTasks(tx.get('node', nodeId))",
         'isPending(current)',
       ),
@@ -104,7 +100,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /beside 1, not 1 in all/,
     edits: [
       edit(
-        'manager/workloads/scheduler/filters/capacity-filters.ts',
+        'manager/scheduler/filters/capacity-filters.ts',
         'return count < limit',
         'return count <= limit',
       ),
@@ -116,7 +112,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /its tasks bind ports/,
     edits: [
       edit(
-        'manager/workloads/scheduler/filters/capacity-filters.ts',
+        'manager/scheduler/filters/capacity-filters.ts',
         'create: hostPorts,',
         'create: () => undefined,',
       ),
@@ -128,7 +124,7 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /gpu .* is held by tasks/,
     edits: [
       edit(
-        'manager/workloads/scheduler/node-info.ts',
+        'manager/scheduler/node-info.ts',
         'if (held.generic.length > 0) this.freeGeneric = subtractGeneric(this.freeGeneric, held.generic)',
         '',
       ),
@@ -140,12 +136,12 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /waits .* but could run on/,
     edits: [
       edit(
-        'manager/workloads/scheduler/waiting.ts',
+        'manager/scheduler/waiting.ts',
         'if (canRunGroup(info, lot)) this.#wakeLot(lot)',
         'canRunGroup(info, lot)',
       ),
       // Without this edit, the full resync that runs every minute would hide the bug.
-      edit('manager/loops/reconciler.ts', 'RESYNC_MS = 60_000', 'RESYNC_MS = 6_000_000'),
+      edit('manager/controller/reconciler.ts', 'RESYNC_MS = 60_000', 'RESYNC_MS = 6_000_000'),
     ],
   },
   {
@@ -154,13 +150,13 @@ export const SCHEDULER: readonly Mistake[] = [
     reports: /has copies on|finds volume .* empty/,
     edits: [
       edit(
-        'manager/workloads/scheduler/filters/capacity-filters.ts',
+        'manager/scheduler/filters/capacity-filters.ts',
         'create: volumeFilter,',
         'create: () => undefined,',
       ),
       // Without this edit, the transaction would reject the placement.
       edit(
-        'manager/workloads/scheduler/write-placement.ts',
+        'manager/scheduler/write-placement.ts',
         '!volumesAllow(tx, current, nodeId, volumes)',
         'false',
       ),

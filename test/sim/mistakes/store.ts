@@ -25,7 +25,7 @@ export const STORE: readonly Mistake[] = [
     reports: /after the storm: service web/,
     edits: [
       edit(
-        'manager/loops/writer.ts',
+        'manager/controller/writer.ts',
         'await this.#setAside(work.subject(item), error)',
         'throw error',
       ),

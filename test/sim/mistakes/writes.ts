@@ -18,7 +18,7 @@ export const WRITES: readonly Mistake[] = [
     scenario: 'acknowledged-writes',
     reports: /is on no disk|is neither live nor listed/,
     edits: [
-      edit('manager/data/volumes/move/step.ts', "if (users.length > 0) return { do: 'wait' }", ''),
+      edit('manager/data/operation/step.ts', ': users.length > 0', ': users.some(isDesired)'),
     ],
   },
   {
@@ -32,6 +32,12 @@ export const WRITES: readonly Mistake[] = [
         "=> isSetAsideVolume(volume) && !volume.setAside?.reason.includes('rollback'))",
       ),
     ],
+  },
+  {
+    name: 'a rollback re-creates a service without its anonymous volumes',
+    scenario: 'acknowledged-writes',
+    reports: /is in an empty stand-in/,
+    edits: [edit('manager/state/delete-service.ts', 'recordRemovedService(tx, service)', '')],
   },
   {
     name: "a task abandons the writes in a lost node's anonymous volume",

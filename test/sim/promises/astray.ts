@@ -1,7 +1,7 @@
 // Checks that in an idle cluster, every load balancer that has clients sends new connections to all
 // serving tasks and to no other tasks.
 import type { Task } from '../../../proto/index.ts'
-import { isServing, isDesired } from '../../../services/model/task.ts'
+import { isServing, isDesired } from '../../../services/task/task.ts'
 import { placeOf } from '../balancer.ts'
 import type { World } from '../cluster.ts'
 import { backendsAt, entrancesOf } from './entrances.ts'

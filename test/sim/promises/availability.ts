@@ -10,7 +10,7 @@ import {
   type Task,
   TaskState,
 } from '../../../proto/index.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { observedState } from '../../../services/task/task.ts'
 import { same } from '../history.ts'
 import { serves } from '../slots.ts'
 import { lostJoinedTask, mustLeave } from './stop-reasons.ts'

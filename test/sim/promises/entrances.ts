@@ -1,6 +1,6 @@
 // Lists the virtual IPs, published ports and routes through which clients reach services.
 import { PublishMode } from '../../../proto/index.ts'
-import { effectiveService } from '../../../services/model/rollout.ts'
+import { effectiveService } from '../../../services/release/rollout.ts'
 import { placeOf } from '../balancer.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'

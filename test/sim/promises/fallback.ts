@@ -2,9 +2,9 @@
 // used, and never once the new revision's watch is over.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
 import { type Service, type Task, UpdateState } from '../../../proto/index.ts'
-import { isRollback } from '../../../services/model/update.ts'
-import { taskName } from '../../../services/model/task.ts'
-import { slotOf } from '../slots.ts'
+import { isRollback } from '../../../services/release/update.ts'
+import { taskName } from '../../../services/task/task.ts'
+import { sharedSources, slotOf } from '../slots.ts'
 import type { ReportViolation } from './observer.ts'
 
 export interface FallbackDeps {
@@ -45,6 +45,7 @@ export class Fallbacks {
       const last = this.#writers.get(key) ?? task
       this.#writers.set(key, task)
       if (this.#restored.has(`${last.serviceId} ${last.specVersion}`)) continue
+      if (sharedSources(this.#deps.services.get(task.serviceId)?.spec).includes(source)) continue
       // A rollback that a user has requested or configured gets a new spec version.
       if (task.specVersion < last.specVersion && tagOf(task) !== tagOf(last))
         this.#deps.reportData(

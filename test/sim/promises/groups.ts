@@ -2,7 +2,7 @@
 // simulated service with several replicas and a volume for each slot is a group.
 import type { StoreChange } from '../../../manager/state/store/types.ts'
 import { type Service, type Task, TaskState } from '../../../proto/index.ts'
-import { observedState, taskName } from '../../../services/model/task.ts'
+import { observedState, taskName } from '../../../services/task/task.ts'
 import type { World } from '../cluster.ts'
 import { DECIDED_MS } from '../invariants.ts'
 import { bySlot, serves } from '../slots.ts'

@@ -1,7 +1,7 @@
 // The managers stop a healthy task only when its successor serves or is prepared, or for another
 // reason that docs/design/replacement.md names. An update leaves at most `parallelism` gaps.
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { isDesired, isRunnable, observedState, taskName } from '../../../services/model/task.ts'
+import { isDesired, isRunnable, observedState, taskName } from '../../../services/task/task.ts'
 import type { World } from '../cluster.ts'
 import { DECIDED_MS } from '../invariants.ts'
 import { bySlot, serves } from '../slots.ts'

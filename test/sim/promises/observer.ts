@@ -1,6 +1,6 @@
 // What the promise checkers observe: running containers, working links and lasting conditions.
 import type { Task } from '../../../proto/index.ts'
-import { taskName } from '../../../services/model/task.ts'
+import { taskName } from '../../../services/task/task.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 

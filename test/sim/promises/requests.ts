@@ -2,7 +2,7 @@
 // every host to the containers behind it. traffic.ts checks that planned changes fail no requests,
 // and astray.ts checks that new replicas receive requests.
 import { NodeState, TaskState } from '../../../proto/index.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import type { World } from '../cluster.ts'
 import type { Host } from '../host.ts'
 import { backendOf, backendsAt, type Entrance } from './entrances.ts'

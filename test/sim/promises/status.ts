@@ -1,7 +1,7 @@
 // Status is true. Compares the store, from which all status is derived, with the hosts' engines.
 import { NodeState, type Task, TaskState, UpdateState } from '../../../proto/index.ts'
-import { isUnresponsiveNode } from '../../../services/model/node.ts'
-import { isDesired, observedState, taskName } from '../../../services/model/task.ts'
+import { isUnresponsiveNode } from '../../../services/node/node.ts'
+import { isDesired, observedState, taskName } from '../../../services/task/task.ts'
 import type { World } from '../cluster.ts'
 import { same } from '../history.ts'
 import {

@@ -10,13 +10,13 @@ import {
   TaskState,
   UpdateOrder,
 } from '../../../proto/index.ts'
-import { nodeMatches, satisfies } from '../../../services/model/task-constraints.ts'
-import { isRunnable, observedState } from '../../../services/model/task.ts'
+import { nodeMatches, satisfies } from '../../../services/task/constraints.ts'
+import { isRunnable, observedState } from '../../../services/task/task.ts'
 import { hostPorts } from '../capacity.ts'
 import { lacksImage } from '../engine.ts'
 import { same } from '../history.ts'
 import type { Invariants } from '../invariants.ts'
-import { runsAlone, serves, sharesAddress } from '../slots.ts'
+import { runsAlone, serves, sharedSources, sharesAddress } from '../slots.ts'
 import { localSources } from './data.ts'
 
 export type StopReason =
@@ -96,13 +96,15 @@ const isPending = (task: Task): boolean => observedState(task) < TaskState.ASSIG
 
 /** Whether the two tasks must not overlap, or the user asked that they do not. */
 function takeTurns(task: Task, successor: Task, { spec, previousSpec }: Service): boolean {
-  if (runsAlone(task) || runsAlone(successor) || sharesAddress(task, successor)) return true
+  const isUpdate = task.specVersion !== successor.specVersion
+  const shared = isUpdate && task.nodeId === successor.nodeId ? sharedSources(spec) : []
+  if (runsAlone(task, shared) || runsAlone(successor, shared)) return true
+  if (sharesAddress(task, successor)) return true
   const { resources, placement } = successor.spec ?? {}
   const needsRoom =
     resources?.reservations || placement?.maxReplicasPerNode || hostPorts(successor).length > 0
   if (task.nodeId === successor.nodeId && needsRoom) return true
   const configs = [spec, previousSpec].flatMap(each => (each ? [each.update, each.rollback] : []))
-  const isUpdate = task.specVersion !== successor.specVersion
   if (spec?.update?.orderSet) return true
   return isUpdate && configs.some(config => config?.order !== UpdateOrder.START_FIRST)
 }

@@ -3,7 +3,7 @@
 // connections afterwards. The only exceptions are nodes that did not acknowledge the task's removal
 // from load balancing within the guaranteed timeout, and a task whose node failed before it was
 // stopped or replaced.
-import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../../services/model/task-withdrawal.ts'
+import { SLOW_TABLE_LIMIT_MS, TABLE_LIMIT_MS } from '../../../services/task/withdrawal.ts'
 import { type Network, type Task, TaskState } from '../../../proto/index.ts'
 import {
   isRunnable,
@@ -11,7 +11,7 @@ import {
   isDesired,
   observedState,
   taskName,
-} from '../../../services/model/task.ts'
+} from '../../../services/task/task.ts'
 import { placeOf } from '../balancer.ts'
 import { isMigration } from '../hooks.ts'
 import type { Host } from '../host.ts'

@@ -9,9 +9,9 @@ import {
   type UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
-import { isDesired } from '../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
+import { isDesired } from '../../../services/task/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/release/update.ts'
 import { MONITOR_MS } from '../../../services/spec/default-monitor.ts'
 import { Client } from '../client.ts'
 import type { World } from '../cluster.ts'

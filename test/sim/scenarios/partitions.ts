@@ -1,6 +1,6 @@
 // A scenario in which one-way and partial partitions follow each other, and many outlast a lease.
 // Unlike in other scenarios, the seed chooses the faults.
-import { FENCED_AFTER_MS, LEASE_MS } from '../../../services/model/fencing.ts'
+import { FENCED_AFTER_MS, LEASE_MS } from '../../../services/data/fencing.ts'
 import { deployFailoverService } from '../failover.ts'
 import { ALL_SHAPES, cutRandomLinks, partitionHost } from '../partitions.ts'
 import { runningReplicas } from '../promises/observer.ts'

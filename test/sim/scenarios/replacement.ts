@@ -1,5 +1,6 @@
 // Scenarios in which a healthy task's successor is broken, has no room, or has to wait.
 import {
+  MountType,
   NodeAvailability,
   RestartCondition,
   type TaskSpecInit,
@@ -7,7 +8,7 @@ import {
 } from '../../../proto/index.ts'
 import { MISSING_IMAGE } from '../engine.ts'
 import { slowStop } from '../specs.ts'
-import { LOCAL_SERVICE, mountsOf, NFS_SERVICE } from '../volumes.ts'
+import { LOCAL_SERVICE, mountsOf, NFS_SERVICE, UPLOADS_SERVICE } from '../volumes.ts'
 import { Workload } from '../workload.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 
@@ -49,6 +50,25 @@ export const REPLACEMENT = {
       await deploy(stage, NFS_SERVICE, { container: slowStop(8_000) })
       await deploy(stage, NFS_SERVICE, { container: slowStop(70_000) })
       await stage.drain(stage.hostOf(stage.task(NFS_SERVICE)))
+    },
+  },
+  /** Scenario: releases with and without the declaration that two versions share a volume. */
+  'shared-data': {
+    async play(stage) {
+      const { world } = stage
+      const volume = { type: MountType.VOLUME, source: UPLOADS_SERVICE, target: '/data' }
+      for (let release = 0; release < 8; release++) {
+        const isBroken = release > 0 && release < 7 && world.chance(0.2)
+        const container = {
+          env: [`RELEASE=${release}`],
+          mounts: [{ ...volume, ...(world.chance(0.8) && { volumeShared: true }) }],
+          ...(isBroken && { image: MISSING_IMAGE }),
+        }
+        const order = world.chance(0.8) ? UpdateOrder.START_FIRST : UpdateOrder.STOP_FIRST
+        const update = { order, parallelism: 1, monitorMs: 500 }
+        await stage.deploy(UPLOADS_SERVICE, { ...replicated(1, { container }), update })
+        await (release === 0 || world.chance(0.7) ? stage.settle() : world.run(world.below(1_000)))
+      }
     },
   },
   'repeated-drains': {

@@ -1,6 +1,6 @@
 // Scenarios in which a node keeps losing its session, or reaches the leader only indirectly.
 import { NodeState, type NodeStatus } from '../../../proto/index.ts'
-import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
+import { FENCED_AFTER_MS } from '../../../services/data/fencing.ts'
 import type { Host } from '../host.ts'
 import { replicated, type Scenario, type Stage } from './stage.ts'
 

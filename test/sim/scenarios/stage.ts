@@ -8,7 +8,7 @@ import {
   type TaskSpecInit,
   v1,
 } from '../../../proto/index.ts'
-import { isDesired } from '../../../services/model/task.ts'
+import { isDesired } from '../../../services/task/task.ts'
 import { settle } from '../calm.ts'
 import { Client, type Request } from '../client.ts'
 import type { Traits, World } from '../cluster.ts'

@@ -1,5 +1,5 @@
 // Scenarios for volumes whose host is drained or lost.
-import { FENCED_AFTER_MS } from '../../../services/model/fencing.ts'
+import { FENCED_AFTER_MS } from '../../../services/data/fencing.ts'
 import { cutOff } from '../cut-off.ts'
 import { failOver } from '../failover.ts'
 import { loseWriter } from '../lost-writer.ts'

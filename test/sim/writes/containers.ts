@@ -16,12 +16,12 @@ export interface Place {
   readonly volume: string
 }
 
-export interface MountedVolume extends Place {
+export interface DataClaim extends Place {
   readonly service: string
   readonly isAnonymous: boolean
 }
 
-export interface Write extends MountedVolume {
+export interface Write extends DataClaim {
   readonly id: string
   readonly atMs: number
 }
@@ -62,7 +62,7 @@ export class Containers {
   }
 
   /** The volumes of the running containers. */
-  mounted(): readonly MountedVolume[] {
+  mounted(): readonly DataClaim[] {
     return this.#running().flatMap(volumesOf)
   }
 
@@ -127,7 +127,7 @@ export class Containers {
 
 const imageOf = ({ spec }: Task): string => spec?.container?.image ?? ''
 
-function volumesOf({ node, task }: Container): readonly MountedVolume[] {
+function volumesOf({ node, task }: Container): readonly DataClaim[] {
   return mountsOf(task).map(({ source, target }) => ({
     node,
     service: task.serviceName,

@@ -3,7 +3,7 @@
 // The oracle reads only the nodes' disks, their containers and the CLI's output. It never reads the
 // store, and a copy that no command lists, such as a checkpoint's, does not count.
 import type { SimulatedCluster } from '../../histories/cluster.ts'
-import { type Containers, type Place, type Write, writesIn } from './containers.ts'
+import { type Containers, type DataClaim, type Place, type Write, writesIn } from './containers.ts'
 
 export class WriteOracle {
   readonly stats = { checks: 0, 'writes live': 0, 'writes set aside': 0, 'writes given up': 0 }
@@ -12,6 +12,7 @@ export class WriteOracle {
   readonly #removed = new Set<string>()
   /** The anonymous volumes of the replicas that the user has removed. They must stay on disk. */
   readonly #released = new Set<string>()
+  #isIgnored: (service: string) => boolean = () => false
 
   constructor(cluster: SimulatedCluster, containers: Containers) {
     this.#cluster = cluster
@@ -20,7 +21,8 @@ export class WriteOracle {
 
   /** The user has asked to delete a copy of these writes. Those that are in use must still be kept. */
   allowRemoval(ids: readonly string[]): void {
-    const live = new Set(this.#containers.mounted().flatMap(writesIn))
+    const mounted = this.#containers.mounted().filter(({ service }) => !this.#isIgnored(service))
+    const live = new Set(mounted.flatMap(writesIn))
     for (const id of ids) if (!live.has(id)) this.#removed.add(id)
   }
 
@@ -28,6 +30,33 @@ export class WriteOracle {
   release(isAffected: (service: string) => boolean): void {
     for (const { service, volume, isAnonymous } of this.#containers.writes)
       if (isAnonymous && isAffected(service)) this.#released.add(volume)
+  }
+
+  /** The services of a sealed copy: their writes need not be kept. */
+  ignore(isIgnored: (service: string) => boolean): void {
+    this.#isIgnored = isIgnored
+  }
+
+  /**
+   * Call this before a service is removed and a rollback brings it back.
+   * @param count the number of anonymous volumes that its replicas have in all
+   * @returns a check that throws if the service has since started on another anonymous volume
+   */
+  expectSameVolumes(service: string, count: number): () => void {
+    const { writes } = this.#containers
+    const isOwn = (each: DataClaim): boolean => each.service === service && each.isAnonymous
+    // A replica that has just crashed mounts nothing.
+    const latest = Map.groupBy(writes.filter(isOwn).toReversed(), ({ volume }) => volume)
+    const had = [...latest.values()].slice(0, count).flatMap(([last]) => last ?? [])
+    const earlier = writes.length
+    return () => {
+      const strays = writes
+        .slice(earlier)
+        .filter(isOwn)
+        .filter(write => !had.some(it => it.volume === write.volume && it.node === write.node))
+      if (strays[0])
+        throw new Error(this.#describe(strays[0], 'is in an empty stand-in', strays.length))
+    }
   }
 
   /** Holds at every instant. @throws Error if a write is on no disk */
@@ -77,7 +106,7 @@ export class WriteOracle {
   #assertIn(places: readonly Place[], problem: string): void {
     const found = new Set(places.flatMap(writesIn))
     const lost = this.#containers.writes.filter(
-      ({ id }) => !found.has(id) && !this.#removed.has(id),
+      ({ id, service }) => !found.has(id) && !this.#removed.has(id) && !this.#isIgnored(service),
     )
     if (lost[0]) throw new Error(this.#describe(lost[0], problem, lost.length))
   }

@@ -22,6 +22,8 @@ const DEPLOYS_MAX = 4
 const VOLUMES_MIN = 4
 /** Every seed has these, at random positions among the other actions. */
 const REQUIRED = ['move', 'volume restore', 'rollback with data'] as const
+/** One in this many seeds ends with a sealed copy. */
+const CLONING_SEEDS = 3
 
 type ActionName = keyof User['actions']
 
@@ -81,6 +83,10 @@ class Episode {
       await this.#settle()
       await this.#oracle.assertReachable()
     }
+    if (this.#seed % CLONING_SEEDS === 0) await this.#cloneRound()
+    await this.#step('rename', () => this.#user.renameAndReturn())
+    await this.#settle()
+    await this.#oracle.assertReachable()
     return {
       seed: this.#seed,
       fingerprint: this.#containers.writes.reduce((sum, { atMs }) => (sum * 31 + atMs) >>> 0, 0),
@@ -97,14 +103,26 @@ class Episode {
     return plan
   }
 
-  async #step(name: ActionName): Promise<void> {
+  /** The user keeps working on the source while the copy is made, or runs. */
+  async #cloneRound(): Promise<void> {
+    await this.#step('clone', () => this.#user.clone())
+    await this.#step(this.#pick(Object.keys(this.#user.actions) as ActionName[]))
+    await this.#settle()
+    await this.#user.removeClone()
+    await this.#oracle.assertReachable()
+  }
+
+  async #step(
+    name: ActionName | 'clone' | 'rename',
+    act: () => Promise<boolean | undefined> = this.#user.actions[name as ActionName],
+  ): Promise<void> {
     const [odds, fault] = [this.#random.next(), this.#pick(FAULTS)]
     if (odds < 0.3) this.#faults.arm(fault)
     else if (odds < 0.5) {
       this.#faults.inject(fault, this.#pick(this.#cluster.nodes))
       await this.#cluster.run(this.#pick(PAUSES_MS))
     }
-    this.#countAction(name, await this.#user.actions[name]())
+    this.#countAction(name, await act())
     await this.#cluster.run(this.#pick(PAUSES_MS))
     this.#oracle.assertStored()
   }

@@ -10,10 +10,13 @@ import { type Containers, writesIn } from './containers.ts'
 import type { WriteOracle } from './oracle.ts'
 
 const NAMED = [`${STACK}_data`, `${STACK}_uploads`]
+const QUEUE_REPLICAS = 2
+const COPY = 'trial'
 const BUCKET = { to: 's3://backups', secret: BACKUP_SECRET }
 const WAIT = '--timeout 25s'
 /** The user presses Ctrl-C if a command has not ended by then. */
 const INTERRUPT_MS = 40_000
+const WATCHED_MS = 70_000
 
 export interface UserDeps {
   readonly cluster: SimulatedCluster
@@ -30,6 +33,8 @@ export class User {
   readonly #deps: UserDeps
   readonly #traits: { checkpoint: boolean; hasWal: boolean; failsOver: boolean }
   #releases = 0
+  /** The output of the last command. */
+  #output = ''
 
   readonly actions = {
     deploy: () => this.deploy(),
@@ -116,7 +121,7 @@ export class User {
     deps.cluster.api.docker = (method, path) => this.#docker(method, path)
   }
 
-  async deploy(tag = 'good', flags = ''): Promise<boolean> {
+  async deploy(tag = 'good', flags = '', queue = 'queue'): Promise<boolean> {
     const { cluster } = this.#deps
     const { checkpoint, hasWal, failsOver } = this.#traits
     const image = `store:${tag}-${++this.#releases}`
@@ -124,7 +129,7 @@ export class User {
     const services = {
       db: { image, volumes: ['data:/data', ...(hasWal ? ['/wal'] : [])], deploy },
       web: { image: `site:${this.#releases >> 1}`, volumes: ['uploads:/uploads'], deploy },
-      queue: { image, volumes: ['/queue'], deploy: { ...deploy, replicas: 2 } },
+      [queue]: { image, volumes: ['/queue'], deploy: { ...deploy, replicas: QUEUE_REPLICAS } },
     }
     const policy = { backup: { ...BUCKET, every: '1m' }, failover: { after: '1m' } }
     const volumes = { data: {}, uploads: failsOver ? { 'x-skein': policy } : {} }
@@ -137,6 +142,32 @@ export class User {
     }
     cluster.write({ 'compose.yml': JSON.stringify(file) })
     return this.#run(`deploy --name ${STACK} -f ${cluster.project}/compose.yml ${flags} ${WAIT}`)
+  }
+
+  /**
+   * Renames a service, and then undoes a step, so that a rollback re-creates a removed service.
+   * @throws Error if that service starts without its anonymous volumes
+   */
+  async renameAndReturn(): Promise<boolean> {
+    const { cluster, oracle } = this.#deps
+    const rename = (tag: string, flags = '') => this.deploy(tag, `--prune ${flags}`, 'worker')
+    const rollBack = (flags = '') => this.#run(`stack rollback ${flags} ${STACK} ${WAIT}`)
+    const way = this.#pick(['atomic', 'rollback', 'undo'])
+    let check = oracle.expectSameVolumes(`${STACK}_queue`, QUEUE_REPLICAS)
+    let hasSucceeded = true
+    if (way === 'atomic') await rename('crashes', '--atomic')
+    else if (way === 'rollback') hasSucceeded = (await rename('good')) && (await rollBack())
+    else {
+      if (!(await rename('good', '--checkpoint'))) return false
+      await cluster.run(WATCHED_MS)
+      check = oracle.expectSameVolumes(`${STACK}_worker`, QUEUE_REPLICAS)
+      hasSucceeded = await rollBack('--with-data --yes')
+      const undo = /stack rollback (--checkpoint \w+)/.exec(this.#output)?.[1]
+      hasSucceeded &&= await rollBack(`${undo} --yes`)
+    }
+    await cluster.run(WATCHED_MS)
+    check()
+    return hasSucceeded
   }
 
   /** The only restore that may delete data. No fault may delay it beyond the end of its command. */
@@ -160,6 +191,25 @@ export class User {
     for (const unhook of hooks) unhook()
     oracle.allowRemoval(replaced)
     return hasSucceeded
+  }
+
+  /** The copy's containers write too, and only their writes may go with the copy. */
+  clone(): Promise<boolean> {
+    this.#deps.oracle.ignore(service => service.startsWith(`${COPY}_`))
+    const flags = `${this.#chance(0.3) ? '--at 1s' : ''} ${this.#maybe('--detach')} ${WAIT}`
+    return this.#run(`stack clone ${STACK} ${COPY} ${flags}`)
+  }
+
+  /** @throws Error if a volume of the copy is left on a node */
+  async removeClone(): Promise<void> {
+    await this.#run(`stack rm ${COPY} ${WAIT}`)
+    const { cluster, containers } = this.#deps
+    const left = containers.writes.find(
+      ({ service, node, volume }) =>
+        service.startsWith(`${COPY}_`) && node.disk.volumes.has(volume),
+    )
+    const isListed = cluster.store.view(tx => tx.byName('stack', COPY).length > 0)
+    if (left && !isListed) throw new Error(`the copy has left ${left.volume} on ${left.node.id}`)
   }
 
   /** The command removes replicas, whose anonymous volumes then remain as unused volumes. */
@@ -205,6 +255,7 @@ export class User {
     cluster.interrupt = interrupt.signal
     const { exit, output } = await cluster.skein(...line.split(' ').filter(Boolean))
     cancel()
+    this.#output = output
     cluster.interrupt = new AbortController().signal
     trace(`exit ${exit}\n${output.trimEnd().replaceAll(/^/gm, '    ')}`)
     return exit === 0

@@ -10,7 +10,7 @@ import {
   UpdateOrder,
   v1,
 } from '../../../proto/index.ts'
-import { observedState } from '../../../services/model/task.ts'
+import { observedState } from '../../../services/task/task.ts'
 import { runningTask, serviceOf } from '../episode.ts'
 import type { Operator } from './operator.ts'
 

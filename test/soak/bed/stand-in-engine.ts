@@ -148,7 +148,7 @@ async function forwardUpgrade(
   socket: Socket,
   path: string,
 ): Promise<void> {
-  const body = await buffer(upgradeBody(request, socket))
+  const body = await buffer(upgradeBody(request))
   if (socket.destroyed) return
   const engine = connect({ path, allowHalfOpen: true })
   const headers = Object.entries(request.headers).map(

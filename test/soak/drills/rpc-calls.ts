@@ -156,6 +156,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ...['backupStack', 'listStackBackups', 'restoreStack'].map(name =>
     rejected(`Control.${name}`, 'NotFound', { name: 'unknown' }),
   ),
+  rejected('Control.cloneStack', 'NotFound', { name: 'copy', source: 'unknown' }),
   rejected('Control.createBackupTarget', 'InvalidArgument', { name: 'cluster' }),
   rejected('Control.removeBackupTarget', 'NotFound', { name: 'unknown' }),
   rejected('Control.createAlertChannel', 'InvalidArgument'),

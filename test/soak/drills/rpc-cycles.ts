@@ -84,13 +84,15 @@ export const RPC_CYCLES: readonly Drill[] = [
   ),
   cycle(
     'Control',
-    'locatePaths deployStack pinStackRevision rollBackStack stopStack startStack removeStack',
+    'locatePaths deployStack planPromotion pinStackRevision rollBackStack stopStack startStack removeStack',
     async ({ control }, { name }) => {
       const stack = { name, services: [idleService(`${name}_a`)] }
       const mounts = [{ service: `${name}_a`, target: '/data' }]
       await control.locatePaths({ stack, paths: [{ name: './data', source: '/app/data', mounts }] })
       await control.deployStack(stack)
       await control.deployStack({ name, services: [idleService(`${name}_a`, ['UPDATED=yes'])] })
+      const services = [idleService(`${name}-next_a`)]
+      await control.planPromotion({ name: `${name}-next`, imagesFrom: name, services, force: true })
       await control.pinStackRevision({ name, number: 1, pinned: true })
       await control.rollBackStack({ name, revision: 1 })
       await control.stopStack({ name })

@@ -1,6 +1,6 @@
 // A reader's terminal on a lab host. The working directory and exported variables last from one
 // command to the next.
-import { quoted } from '../../../cli/remote/shell.ts'
+import { shellQuote } from '../../../runtime/text.ts'
 import type { RunResult } from '../../lab/run.ts'
 
 /** Runs a shell script on a machine. Must not throw if the script fails. */
@@ -32,7 +32,9 @@ export class Terminal {
 
   /** @throws if the file cannot be written */
   async save(path: string, content: string): Promise<void> {
-    const { code, output } = await this.type(`printf %s ${quoted(content)} > ${quoted(path)}`)
+    const { code, output } = await this.type(
+      `printf %s ${shellQuote(content)} > ${shellQuote(path)}`,
+    )
     if (code !== 0) throw new Error(`failed to save ${path}: ${output}`)
   }
 }

@@ -2,7 +2,7 @@
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { type Node, TaskState } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { nodeName, specName } from '../../../services/model/object-names.ts'
+import { nodeName, specName } from '../../../services/kinds/object-names.ts'
 import { nodeNameOf, tables, tasksByService, taskTitle } from '../../live/store.ts'
 import { type MeasuredSeries, type UsageQuery, useUsage } from '../../live/usage.ts'
 import { nodeDisplayState } from '../../model/display-state.ts'

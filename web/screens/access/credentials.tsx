@@ -1,7 +1,7 @@
 // The table of tokens, sessions and client certificates.
 import type { ComponentChildren } from 'preact'
 import { type Credential, CredentialKind } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { access } from '../../live/call.ts'
 import { currentUser } from '../../live/session.ts'
 import { now } from '../../live/store.ts'

@@ -1,7 +1,7 @@
 // Fields that several dialogs of the access pages share.
 import { useId } from 'preact/hooks'
 import type { Role } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { stacksText } from '../../model/roles.ts'
 import type { Binding } from '../../parts/binding.ts'
 import { TextField } from '../../parts/text-field.tsx'

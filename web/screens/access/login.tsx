@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { get } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { keptEdits, logIn, ssoError } from '../../live/session.ts'

@@ -2,7 +2,7 @@
 import { UserPlus } from 'lucide-preact'
 import type { User } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { access } from '../../live/call.ts'
 import { reloading } from '../../live/edit.ts'
 import { repeatedFlag } from '../../model/roles.ts'

@@ -1,7 +1,7 @@
 import { KeyRound, Users } from 'lucide-preact'
 import type { Credential, Role, User } from '../../../proto/index.ts'
 import { isLinkRole } from '../../../services/git/role.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { access } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { Alert } from '../../parts/alert.tsx'

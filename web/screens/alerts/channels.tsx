@@ -1,7 +1,7 @@
 import { Bell } from 'lucide-preact'
 import type { AlertChannel } from '../../../proto/index.ts'
 import { pluralize } from '../../../services/format/counted.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { usePoll } from '../../live/poll.ts'
 import { commandLine } from '../../model/command-line.ts'

@@ -1,12 +1,7 @@
 import { HardDrive } from 'lucide-preact'
 import type { BackupTarget, Volume } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import {
-  backupsOf,
-  defaultBackup,
-  lastSuccessMs,
-} from '../../../services/model/backup-destinations.ts'
-import { needsBackups } from '../../../services/status/backups.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { backupsOf, defaultBackup, lastSuccessMs } from '../../../services/backup/destinations.ts'
 import { may } from '../../live/permissions.ts'
 import { named, now } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
@@ -28,6 +23,7 @@ import {
 } from '../volumes/volume-parts.tsx'
 import { ClusterState } from './cluster-state.tsx'
 import { FailOverNow, FailoverProblem, failoverSummary } from './failover.tsx'
+import { expectsBackups } from './owner.ts'
 import { mayRestore, Restore } from './restore.tsx'
 import { RestoreLost } from './restore-lost.tsx'
 import { AgeBadge, Outcome, VolumeSchedule } from './results.tsx'
@@ -47,7 +43,7 @@ function columns(
     {
       head: 'Last backup',
       cell: volume =>
-        needsBackups(volume) && <AgeBadge backup={mostUrgentBackup(volume, now.value)} />,
+        expectsBackups(volume) && <AgeBadge backup={mostUrgentBackup(volume, now.value)} />,
       sort: lastSuccessMs,
     },
     { head: 'Last result', cell: volume => <Result volume={volume} />, className: 'words' },
@@ -121,9 +117,9 @@ export function Backups() {
   const details = useVolumeDetails(false)
   const targets = query.data ?? []
   const urgency = (volume: Volume): number =>
-    needsBackups(volume) ? backupUrgency(mostUrgentBackup(volume, now.value), now.value) : 3
+    expectsBackups(volume) ? backupUrgency(mostUrgentBackup(volume, now.value), now.value) : 3
   const volumes = named('volume').toSorted((a, b) => urgency(a) - urgency(b))
-  const missing = volumes.filter(volume => needsBackups(volume) && lastSuccessMs(volume) === 0)
+  const missing = volumes.filter(volume => expectsBackups(volume) && lastSuccessMs(volume) === 0)
   return (
     <Page
       title="Backups"

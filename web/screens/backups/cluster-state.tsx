@@ -1,7 +1,7 @@
 // The backups of the cluster state: services, secrets, users and keys.
 import { useState } from 'preact/hooks'
 import type { VolumeBackup } from '../../../proto/index.ts'
-import { STATE_REPOSITORY } from '../../../services/model/backup-repository.ts'
+import { STATE_REPOSITORY } from '../../../services/backup/repository.ts'
 import { control } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { cluster } from '../../live/store.ts'

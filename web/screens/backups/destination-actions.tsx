@@ -5,10 +5,10 @@ import {
   defaultBackup,
   destinationName,
   isStackOnly,
-} from '../../../services/model/backup-destinations.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
-import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+} from '../../../services/backup/destinations.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../services/backup/holders.ts'
+import { CLUSTER_REPOSITORY } from '../../../services/backup/repository.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { commandLine } from '../../model/command-line.ts'
 import { Action } from '../../parts/action.tsx'

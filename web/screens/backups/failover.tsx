@@ -1,7 +1,7 @@
 // Dialogs that set a volume's failover policy and start a failover.
 import type { Volume } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { failoverState } from '../../../services/model/failover-state.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { failoverState } from '../../../services/backup/failover-state.ts'
 import { parseDurationMs } from '../../../services/resource/parse.ts'
 import { control } from '../../live/call.ts'
 import { commandLine } from '../../model/command-line.ts'

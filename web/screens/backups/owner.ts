@@ -4,9 +4,11 @@ import {
   type BackupOwner,
   backupsOf,
   destinationName,
-} from '../../../services/model/backup-destinations.ts'
-import { nameOf, specName } from '../../../services/model/object-names.ts'
+} from '../../../services/backup/destinations.ts'
+import { nameOf, specName } from '../../../services/kinds/object-names.ts'
+import { needsBackups } from '../../../services/status/backups.ts'
 import { control } from '../../live/call.ts'
+import { isSealedCopy } from '../../live/copies.ts'
 import { tables } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
 import { titleOf } from '../volumes/volume-parts.tsx'
@@ -33,6 +35,13 @@ export const ownerTitle = (owner: Owner): string =>
 
 export const ownerStack = (owner: Owner): string =>
   isStack(owner) ? ownerName(owner) : stackOf(owner)
+
+/** A sealed copy cannot have backups. An anonymous volume has an owner, but no stack label. */
+export const isOfSealedCopy = (owner: Owner): boolean =>
+  isSealedCopy((!isStack(owner) && owner.owner) || ownerStack(owner))
+
+export const expectsBackups = (volume: Volume): boolean =>
+  needsBackups(volume) && !isOfSealedCopy(volume)
 
 /** Returns the stack whose Compose file declares the destination, or ''. */
 export function declaringStack(owner: Owner, backup: VolumeBackup | null): string {

@@ -1,6 +1,6 @@
 // The form that describes a backup location and the secret that opens it.
 import { StatusError } from '../../../runtime/errors.ts'
-import { environmentOf } from '../../../services/model/backup-repository.ts'
+import { environmentOf } from '../../../services/backup/repository.ts'
 import { commandLine } from '../../model/command-line.ts'
 
 /** The value of `secret` that creates a secret. It is not a valid secret name. */

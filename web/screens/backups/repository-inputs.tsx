@@ -1,7 +1,7 @@
 import { Download } from 'lucide-preact'
 import { useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { bytes, control } from '../../live/call.ts'
 import { named } from '../../live/store.ts'
 import { Button } from '../../parts/button.tsx'

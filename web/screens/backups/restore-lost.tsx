@@ -1,8 +1,8 @@
 // The dialog that restores a backup after its volume was removed.
 import { ArchiveRestore } from 'lucide-preact'
 import type { BackupTarget } from '../../../proto/index.ts'
-import { REMOVED_SOURCE, UNUSED_BACKUP_DAYS } from '../../../services/model/backup-holders.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { REMOVED_SOURCE, UNUSED_BACKUP_DAYS } from '../../../services/backup/holders.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { cluster, named } from '../../live/store.ts'

@@ -7,12 +7,9 @@ import {
   defaultBackup,
   destinationName,
   isStackOnly,
-} from '../../../services/model/backup-destinations.ts'
-import {
-  CLUSTER_REPOSITORY,
-  parseTargetReference,
-} from '../../../services/model/backup-repository.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+} from '../../../services/backup/destinations.ts'
+import { CLUSTER_REPOSITORY, parseTargetReference } from '../../../services/backup/repository.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'

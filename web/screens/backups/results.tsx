@@ -1,8 +1,8 @@
 // Shows the age and the result of the last backup, and lists the available backups.
 import type { ComponentChildren } from 'preact'
 import type { VolumeBackup, VolumeSnapshot } from '../../../proto/index.ts'
-import { isStackOnly } from '../../../services/model/backup-destinations.ts'
-import { backupWarning } from '../../../services/model/backup-mode.ts'
+import { isStackOnly } from '../../../services/backup/destinations.ts'
+import { backupWarning } from '../../../services/backup/mode.ts'
 import type { QueryState } from '../../live/query.ts'
 import { now } from '../../live/store.ts'
 import { exactTime } from '../../model/time.ts'

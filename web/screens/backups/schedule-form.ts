@@ -1,17 +1,17 @@
 // The form for a backup schedule, and the request and command that it produces.
 import type { VolumeBackup, Volume } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
-import { CLUSTER_REPOSITORY } from '../../../services/model/backup-repository.ts'
+import { CLUSTER_REPOSITORY } from '../../../services/backup/repository.ts'
 import { parseDurationMs } from '../../../services/resource/parse.ts'
 import {
   type BackupOwner,
   defaultBackup,
   destinationName,
-} from '../../../services/model/backup-destinations.ts'
-import { specName } from '../../../services/model/object-names.ts'
+} from '../../../services/backup/destinations.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { type CommandFlags, commandLine } from '../../model/command-line.ts'
 import { shortDuration } from './status.ts'
-import { type BackupMode, backupMode, updatedFields } from '../../../services/model/backup-mode.ts'
+import { type BackupMode, backupMode, updatedFields } from '../../../services/backup/mode.ts'
 
 const INTERVALS = [
   ['1m', 'Every minute'],

@@ -1,15 +1,15 @@
 // The dialog that adds or edits a backup destination of a volume or stack.
 import { Archive } from 'lucide-preact'
 import type { BackupTarget, VolumeBackup } from '../../../proto/index.ts'
-import { MAX_BACKUP_COPIES } from '../../../services/model/backup-holders.ts'
-import { CLUSTER_REPOSITORY, destinationOf } from '../../../services/model/backup-repository.ts'
-import { matches } from '../../../services/model/permissions.ts'
+import { MAX_BACKUP_COPIES } from '../../../services/backup/holders.ts'
+import { CLUSTER_REPOSITORY, destinationOf } from '../../../services/backup/repository.ts'
+import { matches } from '../../../services/permissions/permissions.ts'
 import {
   defaultBackup,
   destinationNames,
   isStackOnly,
-} from '../../../services/model/backup-destinations.ts'
-import { describeRetention } from '../../../services/model/retention.ts'
+} from '../../../services/backup/destinations.ts'
+import { describeRetention } from '../../../services/backup/retention.ts'
 import { may } from '../../live/permissions.ts'
 import { nodes } from '../../live/store.ts'
 import { Action } from '../../parts/action.tsx'
@@ -35,7 +35,14 @@ import {
   settingsCommand,
 } from './schedule-form.ts'
 import { withoutPassword } from './status.ts'
-import { backUp, declaringStack, ownerName, ownerStack, ownerTitle } from './owner.ts'
+import {
+  backUp,
+  declaringStack,
+  isOfSealedCopy,
+  ownerName,
+  ownerStack,
+  ownerTitle,
+} from './owner.ts'
 
 /** Choices of destination that are not valid names for a backup target. */
 export const UNCHANGED = '(unchanged)'
@@ -105,7 +112,7 @@ export function ScheduleBackups({
       ? {}
       : { repository: form.to === NAMED_TARGET ? form.target.trim() : form.to }
   const settings = volumeSettings(form, destination, backup ?? defaultBackup(owner))
-  if (backup && isStackOnly(backup)) return null
+  if ((backup && isStackOnly(backup)) || isOfSealedCopy(owner)) return null
   return (
     <Action
       label={backup ? 'Edit schedule…' : owner.backup ? 'Add destination…' : 'Set up backups…'}

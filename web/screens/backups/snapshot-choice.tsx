@@ -1,5 +1,5 @@
 import type { VolumeSnapshot } from '../../../proto/index.ts'
-import { hasMixedData } from '../../../services/model/backup-data.ts'
+import { hasMixedData } from '../../../services/backup/data-identity.ts'
 import type { QueryState } from '../../live/query.ts'
 import { now } from '../../live/store.ts'
 import { ago, exactTime } from '../../model/time.ts'
@@ -10,9 +10,14 @@ import { SHORT_SNAPSHOT, snapshotFlaws } from './results.tsx'
 /** Loading is slow, because a node reads the list from the repository. */
 export function SnapshotChoice({
   query: { data, error },
+  label = 'Backup',
+  unselected = 'Latest',
   value,
   change,
 }: Binding<string> & {
+  readonly label?: string
+  /** What choosing no backup means. */
+  readonly unselected?: string
   readonly query: QueryState<{ readonly backups: readonly VolumeSnapshot[] }>
 }) {
   const isMixed = hasMixedData(data?.backups ?? [])
@@ -26,10 +31,10 @@ export function SnapshotChoice({
   const pending = isListed ? [] : [[value, value.slice(0, SHORT_SNAPSHOT)] as const]
   return (
     <SelectInput
-      label="Backup"
+      label={label}
       hint={error !== '' ? `Failed to list the backups: ${error}` : data ? '' : 'Loading backups…'}
       value={value}
-      options={[['', 'Latest'], ...pending, ...listed]}
+      options={[['', unselected], ...pending, ...listed]}
       change={change}
     />
   )

@@ -5,8 +5,9 @@ import {
   destinationName,
   isStackOnly,
   MAX_DESTINATIONS,
-} from '../../../services/model/backup-destinations.ts'
+} from '../../../services/backup/destinations.ts'
 import { control } from '../../live/call.ts'
+import { isSealedCopy } from '../../live/copies.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
 import { now } from '../../live/store.ts'
@@ -39,7 +40,7 @@ export function StackBackups({
   hasData,
 }: Pick<StackProps, 'targets'> & { readonly name: string; readonly hasData: boolean }) {
   const stack = stackOwner(name)
-  if (!stack || !(hasData || stack.backup)) return null
+  if (!stack || isSealedCopy(name) || !(hasData || stack.backup)) return null
   if (!stack.backup)
     return (
       <Section

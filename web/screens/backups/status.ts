@@ -1,10 +1,9 @@
 // Describes the schedule and the results of a volume's or the cluster's backups.
 import type { Volume, VolumeBackup } from '../../../proto/index.ts'
-import { SET_ASIDE_LABEL } from '../../../services/model/set-aside.ts'
 import { formatDuration } from '../../../services/resource/parse.ts'
-import { backupsByInterval } from '../../../services/model/backup-destinations.ts'
-import { pausesIfNeeded } from '../../../services/model/backup-mode.ts'
-import { describeRetention } from '../../../services/model/retention.ts'
+import { backupsByInterval } from '../../../services/backup/destinations.ts'
+import { pausesIfNeeded } from '../../../services/backup/mode.ts'
+import { describeRetention } from '../../../services/backup/retention.ts'
 import { size } from '../../model/text.ts'
 import { ago } from '../../model/time.ts'
 
@@ -14,11 +13,6 @@ const OVERDUE_INTERVALS = 1.5
 export interface BackupAge {
   readonly tone: 'good' | 'wait' | 'bad'
   readonly text: string
-}
-
-/** Returns the name of the volume whose previous data this volume holds, if there is one. */
-export function setAsideFrom({ spec }: Volume): string | undefined {
-  return spec?.annotations?.labels[SET_ASIDE_LABEL]
 }
 
 /** Rates the age of the last successful backup. */

@@ -1,5 +1,5 @@
 import type { BackupTarget } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { type QueryState, useQuery } from '../../live/query.ts'

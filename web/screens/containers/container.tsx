@@ -1,5 +1,5 @@
 import { Pencil, SquareTerminal } from 'lucide-preact'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { containers } from '../../live/containers.ts'
 import { may } from '../../live/permissions.ts'
 import { nodeNameOf } from '../../live/store.ts'

@@ -1,6 +1,6 @@
 // An edit mounts a container's anonymous volumes by name, so the engine no longer removes them with
 // the container. A label tells them apart from volumes that the user has mounted by name.
-import { isAnonymousVolumeName } from '../../../services/model/volume-title.ts'
+import { isAnonymousVolumeName } from '../../../services/data/volume-title.ts'
 
 export const INHERITED_VOLUMES_LABEL = 'skein.anonymous-volumes'
 

@@ -1,6 +1,6 @@
 // Performs operations on containers and Compose projects through the Docker API.
 import { StatusError, ignoreCodes, messageOf } from '../../../runtime/errors.ts'
-import { COMPOSE_LABEL } from '../../../services/model/compose-project.ts'
+import { COMPOSE_LABEL } from '../../../services/project/compose-project.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { containers } from '../../live/containers.ts'
 import { named } from '../../live/store.ts'

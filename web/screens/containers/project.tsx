@@ -1,5 +1,5 @@
 import { messageOf } from '../../../runtime/errors.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { projects } from '../../live/containers.ts'
 import type { ComposeProjectView } from '../../model/containers.ts'

@@ -1,6 +1,6 @@
 // Builds the command that is equivalent to a form.
 import { shellQuote } from '../../../runtime/text.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { commandText } from './values.ts'
 
 /** A word of a command. A word that contains a confidential value also has a masked form. */

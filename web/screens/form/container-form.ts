@@ -1,7 +1,7 @@
 // Fills the form from the body of a Docker create request.
 import { asObject } from '../../../runtime/json.ts'
 import type { Json } from '../../../services/docker/json.ts'
-import { stacksOfLabels } from '../../../services/model/compose-project.ts'
+import { stacksOfLabels } from '../../../services/project/compose-project.ts'
 import { endpointsOf } from '../../../services/docker/containers/replacement.ts'
 import { hostOf, labelsOf, listIn, textIn } from './container-body.ts'
 import {

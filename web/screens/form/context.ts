@@ -1,6 +1,6 @@
 // What the form needs from the cluster.
 import { hasCode } from '../../../runtime/errors.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { currentUser } from '../../live/session.ts'

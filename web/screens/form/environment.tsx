@@ -1,7 +1,7 @@
 import { ClipboardPaste } from 'lucide-preact'
 import { useContext, useState } from 'preact/hooks'
 import { messageOf } from '../../../runtime/errors.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { Button } from '../../parts/button.tsx'
 import { isHiddenValue } from './fields.ts'
 import { Controls, Field, fieldId, focusField, Rows } from './inputs.tsx'

@@ -2,7 +2,7 @@
 // read from a spec refers to its `stored` entry, which has the options that the form does not show.
 import type { Mount, Port, SecretReference, WebRoute } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
-import { HIDDEN } from '../../../services/fields/field.ts'
+import { HIDDEN } from '../../../services/permissions/field.ts'
 
 export interface VariableFormRow {
   readonly name: string

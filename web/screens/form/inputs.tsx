@@ -2,7 +2,7 @@
 import { Plus, X } from 'lucide-preact'
 import { type ComponentChildren, createContext } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { Button } from '../../parts/button.tsx'
 import { TextControl, type TextControlProps } from '../../parts/text-control.tsx'
 import {

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useContext } from 'preact/hooks'
 import { PROTOCOLS } from '../../../services/format/ports.ts'
-import { nameOf, nodeName } from '../../../services/model/object-names.ts'
+import { nameOf, nodeName } from '../../../services/kinds/object-names.ts'
 import { named, nodes, tables } from '../../live/store.ts'
 import { Section } from '../../parts/section.tsx'
 import { aliasOf, defaultNetwork, fullName } from './fields.ts'

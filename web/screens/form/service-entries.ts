@@ -13,7 +13,7 @@ import {
   protocolFromName,
   protocolName,
 } from '../../../services/format/ports.ts'
-import { MOUNT_TYPES } from '../../../services/model/enum-names.ts'
+import { MOUNT_TYPES } from '../../../services/kinds/enum-names.ts'
 import { normalizeHost, normalizePath, parseAddress } from '../../../services/routes/address.ts'
 import { TLS_MODES } from '../../../services/routes/enum-names.ts'
 import { type CommandWord, csvOptions } from './command-line.ts'

@@ -1,12 +1,12 @@
 // Fills the form from a service spec.
 import type { ServiceSpec } from '../../../proto/index.ts'
 import { protocolName } from '../../../services/format/ports.ts'
-import { projectOfService } from '../../../services/model/compose-project.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { projectOfService } from '../../../services/project/compose-project.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { BLANK_FORM, variableRow, type WorkloadForm } from './fields.ts'
 import { routeText } from './service-entries.ts'
 import { bytesText, commandText, countText, cpusText, durationText, healthText } from './values.ts'
-import { activeAutoscale } from '../../../services/model/service.ts'
+import { activeAutoscale } from '../../../services/service/service.ts'
 
 export const NEW_SERVICE: WorkloadForm = { ...BLANK_FORM, mode: 'replicated', replicas: '1' }
 

@@ -1,7 +1,7 @@
 // The pages that create and edit a service.
 import { useState } from 'preact/hooks'
 import type { Service, ServiceSpec } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { useKeptState } from '../../live/kept-state.ts'
 import { may, mayInAnyStack } from '../../live/permissions.ts'

@@ -3,7 +3,7 @@ import { equal } from '../../../runtime/equal.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { parseConstraint } from '../../../services/constraint/parse.ts'
 import { shellWords } from '../../../services/format/shell-words.ts'
-import { checkObjectName } from '../../../services/model/names.ts'
+import { checkObjectName } from '../../../services/kinds/names.ts'
 import { hostPatternProblem } from '../../../services/routes/hosts.ts'
 import {
   BLANK_ROWS,

@@ -1,7 +1,6 @@
 // The latest attempts of a link, each with its log and actions.
 import { useEffect, useState } from 'preact/hooks'
 import { type GitAttempt, type GitLinkStatus, GitState } from '../../../proto/index.ts'
-import { hasCode } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { pluralize } from '../../../services/format/counted.ts'
 import {
@@ -11,8 +10,7 @@ import {
   linkedStack,
   shortCommit,
 } from '../../../services/git/link-text.ts'
-import { requireCommitSync } from '../../../services/git/sync-commit.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'
@@ -56,7 +54,10 @@ const COLUMNS: readonly Column<GitAttempt>[] = [
 export function Attempts({ status, reload }: AttemptsProps) {
   const stack = linkedStack(status)
   const [opened, setOpened] = useState<GitAttempt>()
-  const { data, error } = useQuery(() => readAttempts(status), [status.link?.meta?.version])
+  const { data, error } = useQuery(
+    () => control.listGitAttempts({ stack }),
+    [status.link?.meta?.version],
+  )
   const actions = actionsColumn<GitAttempt>(attempt => (
     <div class="actions">
       {may('deploy', stack) && <AttemptAction status={status} reload={reload} attempt={attempt} />}
@@ -70,7 +71,7 @@ export function Attempts({ status, reload }: AttemptsProps) {
         <Table
           label="Deploys"
           columns={[...COLUMNS, actions]}
-          rows={data}
+          rows={data.attempts}
           keyOf={({ number }) => String(number)}
           firstRows={FIRST_ROWS}
           empty="No commit has been tried yet."
@@ -79,16 +80,6 @@ export function Attempts({ status, reload }: AttemptsProps) {
       {opened && <AttemptLog stack={stack} opened={opened} close={() => setOpened(undefined)} />}
     </>
   )
-}
-
-/** A leader of the previous release has only the latest attempt. */
-async function readAttempts(status: GitLinkStatus): Promise<readonly GitAttempt[]> {
-  try {
-    return (await control.listGitAttempts({ stack: linkedStack(status) })).attempts
-  } catch (error) {
-    if (!hasCode(error, 'Unimplemented')) throw error
-    return status.link?.attempt ? [status.link.attempt] : []
-  }
 }
 
 function AttemptAction({
@@ -125,7 +116,6 @@ function AttemptAction({
       title={`Deploy ${attemptTitle(attempt)}`}
       command={`skein git sync --commit ${shortCommit(commit)} ${ignoresErrors ? '--ignore-migration-errors ' : ''}${shellQuote(stack)}`}
       run={async () => {
-        requireCommitSync(status)
         await control.syncGit({
           stack,
           commit,

@@ -7,7 +7,7 @@ import {
   linkState,
   shortCommit,
 } from '../../../services/git/link-text.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import type { GitLinksQuery } from '../../live/git-links.ts'
 import { may } from '../../live/permissions.ts'
 import { now } from '../../live/store.ts'

@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { LogBatch, LogLine } from '../../../proto/console.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { openSocket } from '../../live/socket.ts'
 import { tables, taskTitle } from '../../live/store.ts'
 import { STACK_TARGET } from '../../model/moment.ts'

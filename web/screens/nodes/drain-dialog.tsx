@@ -8,8 +8,8 @@ import {
   type PlanDrainResponse,
 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { nodeReference } from '../../../services/model/node.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeReference } from '../../../services/node/node.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { type PlanState, usePlan } from '../../live/plan.ts'
@@ -20,7 +20,7 @@ import { ConfirmDialog, DialogButton } from '../../parts/action.tsx'
 import { Loading } from '../../parts/loading.tsx'
 import { Shape } from '../../parts/shape.tsx'
 import { drainWarnings } from './drain-model.ts'
-import { becomesVolumeNote } from '../../../services/model/bound-volume.ts'
+import { becomesVolumeNote } from '../../../services/data/bound-volume.ts'
 
 export const drainCommand = (node: Node, flag: string): string =>
   `skein node drain ${flag && `${flag} `}${shellQuote(nodeReference(node, nodes.value))}`

@@ -1,7 +1,7 @@
 // The progress of a drain, and what it has left on the node.
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { type Node, NodeAvailability, TaskState } from '../../../proto/index.ts'
-import { nodeName, specName } from '../../../services/model/object-names.ts'
+import { nodeName, specName } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { useQuery } from '../../live/query.ts'

@@ -1,7 +1,7 @@
 import { ArrowDown, ArrowUp, History, Play, Tag, Trash2 } from 'lucide-preact'
 import { type Node, NodeAvailability, NodeRole, NodeState } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { specName } from '../../../services/model/object-names.ts'
+import { specName } from '../../../services/kinds/object-names.ts'
 import { control } from '../../live/call.ts'
 import { changeNode } from '../../live/edit.ts'
 import { eventsPath } from '../../model/moment.ts'

@@ -4,7 +4,7 @@ import { useMemo } from 'preact/hooks'
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { type Node, NodeRole } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
-import { nodeName } from '../../../services/model/object-names.ts'
+import { nodeName } from '../../../services/kinds/object-names.ts'
 import { tables, tasksByNode, taskTitle } from '../../live/store.ts'
 import { attentionFirst } from '../../model/attention.ts'
 import {

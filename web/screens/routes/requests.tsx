@@ -2,7 +2,7 @@
 import { RefreshCw } from 'lucide-preact'
 import { useState } from 'preact/hooks'
 import type { AccessLogEntry } from '../../../proto/index.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { get } from '../../live/call.ts'
 import { useQueryParameters } from '../../live/location.ts'
 import { useQuery } from '../../live/query.ts'
@@ -25,6 +25,7 @@ const STATUSES = [
   ['4xx', 'Client errors (4xx)'],
   ['3xx', 'Redirects (3xx)'],
   ['2xx', 'Successes (2xx)'],
+  ['slow', 'Slower than a second'],
 ] as const
 
 const COLUMNS: readonly Column<AccessLogEntry>[] = [
@@ -62,7 +63,8 @@ export function RequestsPage() {
   const route = useQueryParameters().get('route') ?? ''
   const [status, setStatus] = useState('')
   const [find, setFind] = useState('')
-  const query = new URLSearchParams({ route, find, ...(status !== '' && { status }) }).toString()
+  const selection = status === 'slow' ? { slow: '' } : status !== '' && { status }
+  const query = new URLSearchParams({ route, find, ...selection }).toString()
   const { data, error, isBusy, run } = useQuery(() => get(`/api/requests?${query}`), [query])
   const rows = data?.entries.map((entry, at) => ({ ...entry, id: String(at) })).toReversed() ?? []
   return (

@@ -5,11 +5,12 @@ import { PortProtocol, type RouteStatus } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { routeText, routeWarnings } from '../../../services/format/route-status.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { isJob } from '../../../services/model/service.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { isJob } from '../../../services/service/service.ts'
 import { routeId } from '../../../services/routes/identity.ts'
 import { control } from '../../live/call.ts'
 import { setRoutes } from '../../live/edit.ts'
+import { isSealedCopy } from '../../live/copies.ts'
 import { may } from '../../live/permissions.ts'
 import { services, tables } from '../../live/store.ts'
 import { addWarnings } from '../../live/warnings.ts'
@@ -28,6 +29,7 @@ export function AddRoute({ isPrimary = false }: { readonly isPrimary?: boolean }
   const choices = services.value
     .flatMap(view => tables.service.value.get(view.id) ?? [])
     .filter(each => each.spec && !isJob(each.spec) && may('deploy', stackOf(each)))
+    .filter(each => !isSealedCopy(stackOf(each)))
   const service = choices.find(each => each.id === id)
   const host = text.trim()
   const port = Number(typedPort ?? '') || knownPort(service)

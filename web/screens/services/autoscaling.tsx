@@ -3,8 +3,8 @@ import {
   autoscaleText,
   decisionText,
   resumeCommand,
-} from '../../../services/model/autoscale-text.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+} from '../../../services/service/autoscale-text.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { resumeAutoscaling } from '../../live/edit.ts'
 import { stackOf } from '../../model/rights.ts'
 import type { ServiceView } from '../../model/service.ts'

@@ -2,7 +2,7 @@
 import type { ConsoleServiceRow } from '../../../proto/console.ts'
 import { RolloutPhase, RolloutVerdict } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
-import { isRolloutHeld, isRolloutInProgress } from '../../../services/model/rollout.ts'
+import { isRolloutHeld, isRolloutInProgress } from '../../../services/release/rollout.ts'
 import { control } from '../../live/call.ts'
 import { now } from '../../live/store.ts'
 import type { DisplayState } from '../../model/display-state.ts'

@@ -1,7 +1,7 @@
 import { Pause as PauseIcon, Play, RotateCw, Scaling, Trash2 } from 'lucide-preact'
 import { shellQuote } from '../../../runtime/text.ts'
-import { isPaused, isRollback, isUpdating } from '../../../services/model/update.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { isPaused, isRollback, isUpdating } from '../../../services/release/update.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { control } from '../../live/call.ts'
 import { scale } from '../../live/edit.ts'
 import type { ServiceView } from '../../model/service.ts'
@@ -9,7 +9,7 @@ import { count } from '../../model/text.ts'
 import { Action, RemoveAction } from '../../parts/action.tsx'
 import { useDialogState } from '../../parts/dialog-state.ts'
 import { DeployNotice } from '../../parts/deploy-notice.tsx'
-import { desiredReplicas } from '../../../services/model/service.ts'
+import { desiredReplicas } from '../../../services/service/service.ts'
 
 export function Scale({ views }: { readonly views: readonly ServiceView[] }) {
   const scalable = views.filter(({ mode }) => mode === 'replicated')

@@ -1,9 +1,9 @@
 import { History, Pencil, ScrollText, SquareTerminal } from 'lucide-preact'
-import { capitalize } from '../../../services/model/enum-names.ts'
-import { isRolloutHeld } from '../../../services/model/rollout.ts'
-import { watchText } from '../../../services/model/watch-text.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
+import { isRolloutHeld } from '../../../services/release/rollout.ts'
+import { watchText } from '../../../services/release/watch-text.ts'
 import { useDays } from '../../live/day.ts'
-import { now, problems, services, tasksByService, taskTitle } from '../../live/store.ts'
+import { allProblems, now, services, tasksByService, taskTitle } from '../../live/store.ts'
 import { eventsPath } from '../../model/moment.ts'
 import { stackOf } from '../../model/rights.ts'
 import type { ServiceView } from '../../model/service.ts'
@@ -55,7 +55,7 @@ export function ServicePage({ id }: { readonly id: string }) {
       </Page>
     )
   const { service, name, stack, look, text, detail } = view
-  const found = problems.value.filter(problem => problem.id === view.id)
+  const found = allProblems.value.filter(problem => problem.id === view.id)
   const isExplainedBelow = found.length > 0 || (isRolloutHeld(service) && look !== 'failed')
   const watch = watchText(service, now.value)
   return (

@@ -10,7 +10,7 @@ import { PortLinks } from '../../parts/port-links.tsx'
 import { Strip } from '../../parts/strip.tsx'
 import { Ago } from '../../parts/time.tsx'
 import { TaskState } from '../../../proto/index.ts'
-import { hasFailedRevision } from '../../../services/model/working-revision.ts'
+import { hasFailedRevision } from '../../../services/release/working-revision.ts'
 import './services.css'
 
 /** The card at the top of a service's page. */

@@ -1,6 +1,6 @@
 // The cards that list a service's current and past tasks.
 import type { ConsoleServiceRow, ConsoleTaskRow } from '../../../proto/console.ts'
-import { isCanarySlot, isRolloutHeld } from '../../../services/model/rollout.ts'
+import { isCanarySlot, isRolloutHeld } from '../../../services/release/rollout.ts'
 import { nodeNameOf, tables, taskTitle } from '../../live/store.ts'
 import { displayStateOf, taskStatusLabel } from '../../model/display-state.ts'
 import { pausedText, policyText } from '../../model/policy.ts'

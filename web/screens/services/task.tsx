@@ -1,7 +1,7 @@
 import { ScrollText, SquareTerminal } from 'lucide-preact'
 import type { ConsoleTaskRow } from '../../../proto/console.ts'
 import { PublishMode, type Task } from '../../../proto/index.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { control } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { nodeNameOf, tables, taskTitle } from '../../live/store.ts'

@@ -2,7 +2,7 @@
 import { FitAddon } from '@xterm/addon-fit'
 import { type ITheme, Terminal } from '@xterm/xterm'
 import '@xterm/xterm/css/xterm.css'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { openSocket } from '../../live/socket.ts'
 import { onColours } from '../../parts/colours.ts'
 import { withNonce } from '../../parts/nonce.ts'

@@ -17,7 +17,7 @@ import {
   setAsideNotice,
   uncoveredText,
 } from '../../../services/format/checkpoint.ts'
-import { isSetAside, shortCheckpointId } from '../../../services/model/checkpoint.ts'
+import { isSetAside, shortCheckpointId } from '../../../services/data/checkpoint.ts'
 import { apiRequest, control } from '../../live/call.ts'
 import { may } from '../../live/permissions.ts'
 import { usePoll } from '../../live/poll.ts'

@@ -1,6 +1,6 @@
 // Follows a deploy that the editor has started, until the leader has decided its outcome.
 import { deployVerdict } from '../../../services/format/deploy-verdict.ts'
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import { control } from '../../live/call.ts'
 import { usePoll } from '../../live/poll.ts'
 import { Alert } from '../../parts/alert.tsx'

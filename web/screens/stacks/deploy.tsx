@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { DeployStackResponse } from '../../../proto/index.ts'
 import { messageOf } from '../../../runtime/errors.ts'
 import { STACK_STATES } from '../../../services/format/deploy-verdict.ts'
-import { STACK_LABEL } from '../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { deploy } from '../../live/call.ts'
 import { isStalePlan, STALE_PLAN } from '../../live/plan.ts'
 import { Alert } from '../../parts/alert.tsx'
@@ -16,7 +16,8 @@ import { showToast } from '../../parts/toast.tsx'
 import { type StackEdit, deployCommand } from './edit.ts'
 import { Plan } from '../../parts/plan.tsx'
 import { Errors } from './errors.tsx'
-import { nameOf } from '../../../services/model/object-names.ts'
+import { ImageSource } from './image-source.tsx'
+import { nameOf } from '../../../services/kinds/object-names.ts'
 import { takesCheckpoint } from '../../../services/format/checkpoint.ts'
 
 export function Deploy({
@@ -82,6 +83,7 @@ export function Deploy({
             />
           </label>
         )}
+        <ImageSource edit={edit} change={change} />
         <label class="check">
           <input
             type="checkbox"
@@ -107,6 +109,7 @@ export function Deploy({
             onChange={() => change({ force: !edit.force })}
           />
           Force a change that is rejected to protect data
+          {edit.imagesFrom && ', or images that are rejected'}
         </label>
         {maySkip && (
           <label class="check">

@@ -13,6 +13,8 @@ export interface StackEdit {
   readonly prune: boolean
   /** The version of the stack that the text was loaded from. */
   readonly stackVersion?: string
+  /** The stack whose images are promoted, or '' for the images that the file names. */
+  readonly imagesFrom?: string
   readonly force?: boolean
   readonly ignoreMigrationErrors?: boolean
   readonly skipCheckpoint?: boolean
@@ -39,9 +41,10 @@ export function withDraft(saved: StackEdit, draft: string): StackEdit {
 }
 
 export function deployCommand(edit: StackEdit): string {
-  const { name, prune, force, ignoreMigrationErrors, skipCheckpoint } = edit
+  const { name, imagesFrom, prune, force, ignoreMigrationErrors, skipCheckpoint } = edit
   const flags = [
     name.trim() !== '' && `--name ${shellQuote(name.trim())}`,
+    imagesFrom && `--images-from ${shellQuote(imagesFrom)}`,
     prune && '--prune',
     force && '--force',
     ignoreMigrationErrors && '--ignore-migration-errors',
@@ -66,7 +69,7 @@ export async function readUploads(
       if (key in texts) throw new Error('the editor holds one compose file and one .env file')
       if (file.size > COMPOSE_LIMITS.fileBytes.most)
         throw new Error(limitExceededMessage('fileBytes'))
-      texts[key] = decodeText(new Uint8Array(await file.arrayBuffer()), { quotesInput: true })
+      texts[key] = decodeText(new Uint8Array(await file.arrayBuffer()))
     } catch (error) {
       throw new Error(`${file.name}: ${messageOf(error)}`, { cause: error })
     }

@@ -1,7 +1,7 @@
 // Says where the editor's text comes from, and whether it still describes the stack.
 import type { StackFiles } from '../../../proto/console.ts'
 import { namesText } from '../../../services/format/counted.ts'
-import { isChange } from '../../../services/model/stack-steps.ts'
+import { isChange } from '../../../services/stack/steps.ts'
 import { deploy } from '../../live/call.ts'
 import { useQuery } from '../../live/query.ts'
 import { Button } from '../../parts/button.tsx'

@@ -1,11 +1,14 @@
 import { Pencil, Play, RotateCw, ScrollText, Square, Trash2 } from 'lucide-preact'
 import { shellQuote } from '../../../runtime/text.ts'
 import { control } from '../../live/call.ts'
+import { isSealedCopy } from '../../live/copies.ts'
+import { may } from '../../live/permissions.ts'
 import { STACK_TARGET, logsPath } from '../../model/moment.ts'
 import { count } from '../../model/text.ts'
 import { Action } from '../../parts/action.tsx'
 import { Allowed } from '../../parts/allowed.tsx'
 import { LinkButton } from '../../parts/button.tsx'
+import { CloneStack } from './clone.tsx'
 import type { StackView } from './stack-state.tsx'
 
 export function StackActions({
@@ -26,6 +29,7 @@ export function StackActions({
         {own.some(({ service }) => !service.stopped && !service.oneOff) && (
           <StopStack name={name} />
         )}
+        {may('secrets', name) && <CloneStack name={name} services={own} />}
       </Allowed>
       <Allowed right="logs" stacks={[name]}>
         <LinkButton href={logs} icon={ScrollText}>
@@ -33,25 +37,38 @@ export function StackActions({
         </LinkButton>
       </Allowed>
       <Allowed right="deploy" stacks={[name]}>
-        <Action
-          label="Remove…"
-          title={`Remove ${name}`}
-          icon={Trash2}
-          isDangerous
-          command={`skein stack rm ${shellQuote(name)}`}
-          run={async () => {
-            await control.removeStack({ name })
-            location.hash = '/stacks'
-            return `${name}: removing`
-          }}
-        >
-          <p>
-            {count(own.length, 'service')} will be removed, along with the stack’s tasks, networks,
-            secrets, configs and stored compose file. Volumes are kept.
-          </p>
-        </Action>
+        <RemoveStack name={name} services={own} />
       </Allowed>
     </>
+  )
+}
+
+export function RemoveStack({ name, services: own }: StackView) {
+  return (
+    <Action
+      label="Remove…"
+      title={`Remove ${name}`}
+      icon={Trash2}
+      isDangerous
+      command={`skein stack rm ${shellQuote(name)}`}
+      run={async () => {
+        await control.removeStack({ name })
+        location.hash = '/stacks'
+        return `${name}: removing`
+      }}
+    >
+      <p>
+        {count(own.length, 'service')} will be removed, along with the stack’s tasks, networks,
+        secrets, configs and stored compose file.
+      </p>
+      {isSealedCopy(name) ? (
+        <p class="notice wait">
+          It is a sealed copy, so its data is deleted too. Its source is not changed.
+        </p>
+      ) : (
+        <p>Volumes are kept.</p>
+      )}
+    </Action>
   )
 }
 

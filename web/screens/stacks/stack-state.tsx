@@ -1,4 +1,4 @@
-import { capitalize } from '../../../services/model/enum-names.ts'
+import { capitalize } from '../../../services/kinds/enum-names.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { Status } from '../../parts/shape.tsx'
 

@@ -1,8 +1,10 @@
 // The home of an application: its problems, services, deploys, routes, data and history.
 import { Layers } from 'lucide-preact'
+import { sealedCopies } from '../../live/copies.ts'
 import { useGitLinks } from '../../live/git-links.ts'
 import { useQueryParameters } from '../../live/location.ts'
-import { problems, services } from '../../live/store.ts'
+import { may } from '../../live/permissions.ts'
+import { allProblems, services } from '../../live/store.ts'
 import type { ServiceView } from '../../model/service.ts'
 import { shortImage } from '../../model/text.ts'
 import { LinkButton } from '../../parts/button.tsx'
@@ -21,7 +23,8 @@ import { type Column, Table } from '../../parts/table.tsx'
 import { LinkSection } from '../git/link-section.tsx'
 import { StackVolumes } from '../volumes/volumes.tsx'
 import { DeployVerdict } from './deploy-verdict.tsx'
-import { StackActions } from './stack-actions.tsx'
+import { CopyFailure, CopyNotice, CopyProgress, isCopyBusy } from './sealed-copy.tsx'
+import { RemoveStack, StackActions } from './stack-actions.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
 import {
   Checkpoints,
@@ -54,9 +57,29 @@ const SERVICES: readonly Column<ServiceView>[] = [
   },
 ]
 
+const ABOVE = [['Stacks', '#/stacks']] as const
+
 export function StackPage({ name }: { readonly name: string }) {
+  const copy = sealedCopies.value.get(name)
+  if (!copy || !isCopyBusy(copy)) return <DeployedStack name={name} />
+  const mayCancel = !copy.removing && may('deploy', name)
+  return (
+    <Page
+      title={name}
+      above={ABOVE}
+      lead={<CopyProgress copy={copy} />}
+      actions={mayCancel && <RemoveStack name={name} services={[]} />}
+    >
+      <CopyFailure name={name} copy={copy} />
+      <CopyNotice copy={copy} />
+    </Page>
+  )
+}
+
+function DeployedStack({ name }: { readonly name: string }) {
+  const copy = sealedCopies.value.get(name)
   const own = services.value.filter(({ stack }) => stack === name)
-  const found = problems.value.filter(({ stack }) => stack === name)
+  const found = allProblems.value.filter(({ stack }) => stack === name)
   const git = useGitLinks(name)
   const deployed = Number(useQueryParameters().get('deploy'))
   const hasServices = own.length > 0
@@ -70,12 +93,17 @@ export function StackPage({ name }: { readonly name: string }) {
   return (
     <Page
       title={name}
-      above={[['Stacks', '#/stacks']]}
+      above={ABOVE}
       lead={hasServices ? <StackState services={own} isCapitalized /> : undefined}
       actions={
-        hasServices && <StackActions name={name} services={own} isRollingBack={isRollingBack} />
+        hasServices ? (
+          <StackActions name={name} services={own} isRollingBack={isRollingBack} />
+        ) : (
+          copy && may('deploy', name) && <RemoveStack name={name} services={own} />
+        )
       }
     >
+      {copy ? <CopyNotice copy={copy} /> : !hasServices && <CopyFailure name={name} copy={copy} />}
       {deployed > 0 && <DeployVerdict key={deployed} name={name} revision={deployed} />}
       {found.length > 0 && <ProblemList all={found} />}
       {checkpoints && <RunningRollback {...checkpoints} />}

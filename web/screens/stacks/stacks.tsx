@@ -3,6 +3,7 @@ import type { GitLinkStatus } from '../../../proto/index.ts'
 import { naturalCompare } from '../../../services/format/natural.ts'
 import { linkedStack } from '../../../services/git/link-text.ts'
 import { projects } from '../../live/containers.ts'
+import { type SealedCopy, sealedCopies } from '../../live/copies.ts'
 import { useGitLinks } from '../../live/git-links.ts'
 import { services } from '../../live/store.ts'
 import { Allowed } from '../../parts/allowed.tsx'
@@ -13,33 +14,52 @@ import { type Column, Table } from '../../parts/table.tsx'
 import { ComposeProjects } from '../containers/project-list.tsx'
 import { DeployFromGit } from '../git/link-dialog.tsx'
 import { LinkOutcome } from '../git/link-section.tsx'
+import { CopyOrigin, CopyProgress, isCopyBusy } from './sealed-copy.tsx'
 import { StackState, type StackView } from './stack-state.tsx'
 
 interface StackRow extends StackView {
   readonly link: GitLinkStatus | undefined
+  readonly copy: SealedCopy | undefined
 }
 
-/** Includes the stacks that have a link but no services yet. */
+/** Includes the stacks that have no services yet, but a link or a copy's preparation. */
 function stacks(links: readonly GitLinkStatus[]): readonly StackRow[] {
   const own = Map.groupBy(services.value, ({ stack }) => stack)
   const linked = new Map(links.map(link => [linkedStack(link), link]))
-  return [...new Set([...own.keys(), ...linked.keys()])]
+  const copies = sealedCopies.value
+  return [...new Set([...own.keys(), ...linked.keys(), ...copies.keys()])]
     .filter(name => name !== '')
-    .map(name => ({ name, services: own.get(name) ?? [], link: linked.get(name) }))
+    .map(name => ({
+      name,
+      services: own.get(name) ?? [],
+      link: linked.get(name),
+      copy: copies.get(name),
+    }))
     .toSorted((a, b) => naturalCompare(a.name, b.name))
 }
 
 const STACKS: readonly Column<StackRow>[] = [
   {
     head: 'Name',
-    cell: ({ name }) => <a href={`#/stacks/${name}`}>{name}</a>,
+    cell: ({ name, copy }) => (
+      <>
+        <a href={`#/stacks/${name}`}>{name}</a>
+        {copy && (
+          <div>
+            <CopyOrigin copy={copy} />
+          </div>
+        )}
+      </>
+    ),
     sort: ({ name }) => name,
   },
   { head: 'Services', cell: stack => stack.services.length, sort: stack => stack.services.length },
   {
     head: 'State',
-    cell: stack =>
-      stack.services.length === 0 ? 'not deployed' : <StackState services={stack.services} />,
+    cell: ({ copy, services: own }) => {
+      if (copy && isCopyBusy(copy)) return <CopyProgress copy={copy} />
+      return own.length === 0 ? 'not deployed' : <StackState services={own} />
+    },
     className: 'words',
   },
 ]

@@ -1,6 +1,6 @@
 import type { Volume } from '../../../proto/index.ts'
-import { nameOf } from '../../../services/model/object-names.ts'
-import { setAsideFrom } from '../../../services/model/set-aside.ts'
+import { nameOf } from '../../../services/kinds/object-names.ts'
+import { setAsideFrom } from '../../../services/data/set-aside.ts'
 import { control } from '../../live/call.ts'
 import { titled } from '../../live/volume-titles.ts'
 import { commandLine } from '../../model/command-line.ts'

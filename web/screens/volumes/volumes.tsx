@@ -1,7 +1,6 @@
 import { HardDrive } from 'lucide-preact'
 import type { BackupTarget, Volume } from '../../../proto/index.ts'
-import { lastSuccessMs } from '../../../services/model/backup-destinations.ts'
-import { needsBackups } from '../../../services/status/backups.ts'
+import { lastSuccessMs } from '../../../services/backup/destinations.ts'
 import { may } from '../../live/permissions.ts'
 import { named, nodeNameOf, now } from '../../live/store.ts'
 import { stackOf } from '../../model/rights.ts'
@@ -10,6 +9,7 @@ import { Empty } from '../../parts/empty.tsx'
 import { Page } from '../../parts/page.tsx'
 import { Section } from '../../parts/section.tsx'
 import { actionsColumn, type Column, Table } from '../../parts/table.tsx'
+import { expectsBackups } from '../backups/owner.ts'
 import { mayRestore, Restore } from '../backups/restore.tsx'
 import { AgeBadge, Outcome } from '../backups/results.tsx'
 import { ScheduleBackups } from '../backups/schedule.tsx'
@@ -73,7 +73,7 @@ function columns(
 
 function LastBackup({ volume }: { readonly volume: Volume }) {
   const backup = mostUrgentBackup(volume, now.value)
-  if (!needsBackups(volume)) return <span class="soft">–</span>
+  if (!expectsBackups(volume)) return <span class="soft">–</span>
   return (
     <>
       <AgeBadge backup={backup} />

@@ -1,7 +1,7 @@
 // Makes HAProxy log requests to a ring buffer in the worker's memory, and parses those lines.
 import type { RouteEntry } from '../../../../proto/index.ts'
 import { memoized } from '../../../../runtime/collections.ts'
-import type { LoggedRequest } from '../../../../services/routes/requests.ts'
+import { type LoggedRequest, SLOW_REQUEST_MS } from '../../../../services/routes/requests.ts'
 import type { AccessLogMode } from '../../../../services/routes/settings.ts'
 import type { RequestOrigin } from '../../request-log.ts'
 import { hexOf, ORIGINS_MAP } from './names.ts'
@@ -80,6 +80,17 @@ export const RING_SECTION = `ring ${RING_NAME}
   size ${RING_BYTES}
 `
 
+/**
+ * A request is slow if its response begins late, so a download or a stream that merely stays open
+ * is not. The rules read the clock, because HAProxy 2.6 has no sample for its own timers.
+ */
+const FAILED_OR_SLOW = `  http-request set-var(txn.start_ms) date(0,ms)
+  acl is_prompt date(0,ms),sub(txn.start_ms) -m int le ${SLOW_REQUEST_MS}
+  acl is_stream status 101
+  acl is_stream res.hdr(content-type) -m beg -i text/event-stream
+  http-response set-log-level silent if { status lt 400 } is_prompt || { status lt 400 } is_stream
+`
+
 /** The parts of the configuration that depend on the mode. Each is empty or ends with a newline. */
 export interface AccessLogRules {
   readonly frontend: string
@@ -99,7 +110,7 @@ export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules
   log-format "${FIELDS.join(String.raw`\t`)}"
   option dontlognull
   capture request header host len 255
-${onlyErrors('http-response set-log-level silent if { status lt 400 }')}`,
+${mode === 'errors' ? FAILED_OR_SLOW : ''}`,
     backend: `  http-request set-var(txn.origin,ifnotexists) ${origin}\n`,
     omit: condition => `  http-request set-log-level silent if ${condition}\n`,
     // Before HAProxy 2.8, no rule can change the log level after the proxy itself has responded.

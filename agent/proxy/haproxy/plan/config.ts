@@ -1,7 +1,7 @@
 // Writes HAProxy's configuration, which depends only on the host, the ports, the idle timeout,
 // the access log's mode and the number of backends.
 import type { ProxyFrame } from '../../../../proto/index.ts'
-import { isPort } from '../../../../services/model/port.ts'
+import { isPort } from '../../../../services/net/port.ts'
 import {
   accessLogMode,
   HTTP_PORT,

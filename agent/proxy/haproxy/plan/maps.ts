@@ -1,6 +1,6 @@
 // Builds the map and ACL files, which hold everything that changes without a reload.
 import { type EndpointEntry, EndpointState, type ProxyFrame } from '../../../../proto/index.ts'
-import { isPort } from '../../../../services/model/port.ts'
+import { isPort } from '../../../../services/net/port.ts'
 import type { HaproxyMap, HaproxyPlan } from '../types.ts'
 import { originOf } from './access-log.ts'
 import { addressRange } from './addresses.ts'

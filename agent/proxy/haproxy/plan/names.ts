@@ -1,5 +1,5 @@
 // The names that the configuration, the Lua script and the plan share.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 
 export const ROUTES_MAP = 'routes.map'
 export const POLICIES_MAP = 'policies.map'
@@ -29,7 +29,7 @@ export function backendName(index: number): string {
 
 /** Returns a name that is derived from the text and is safe anywhere in HAProxy's syntax. */
 export function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 24)
+  return hash('sha256', text).slice(0, 24)
 }
 
 /** Encodes users' text for a map. The result is uppercase, like that of the `hex` converter. */

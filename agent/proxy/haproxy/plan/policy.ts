@@ -9,7 +9,7 @@ import {
   type RouteEntry,
   type WebRoute,
 } from '../../../../proto/index.ts'
-import { isPort } from '../../../../services/model/port.ts'
+import { isPort } from '../../../../services/net/port.ts'
 import { addressRange } from './addresses.ts'
 import { digestOf, hexOf } from './names.ts'
 import { prefixLength } from './route-keys.ts'

@@ -8,7 +8,7 @@ import {
   type RouteEntry,
 } from '../../../../proto/index.ts'
 import { memoized } from '../../../../runtime/collections.ts'
-import { isPort } from '../../../../services/model/port.ts'
+import { isPort } from '../../../../services/net/port.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'
 import type { HaproxyBackend, HaproxyServer } from '../types.ts'
 import { digestOf } from './names.ts'
@@ -57,8 +57,7 @@ export function serversOf(
     if (!isPort(port)) continue
     const known = knownServers(endpoint)
     const key = `${port}${protocol}`
-    const named = known.get(key) ?? serverOf(endpoint, port, protocol)
-    known.set(key, named)
+    const named = known.getOrInsertComputed(key, () => serverOf(endpoint, port, protocol))
     servers.set(...named)
     if (endpoint.state !== EndpointState.ENDPOINT_READY) continue
     if (endpoint.weight > 0) hasPreferred = true

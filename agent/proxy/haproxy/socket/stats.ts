@@ -48,7 +48,7 @@ export async function readStats(
 export async function readWaiting(
   connection: HaproxyConnection,
 ): Promise<ReadonlyMap<string, number>> {
-  // The worker of an earlier release has no such table, and its rows include these requests.
+  // If a worker has no such table, its rows include these requests.
   const [table = ''] = await connection.send([showTracked(WAITING_TABLE)])
   const entries = [...table.matchAll(/ key=(\S+) .* conn_cur=(\d+)/g)]
   const open = new Map(entries.map(([, key = '', count]) => [key, Number(count)]))
@@ -90,7 +90,7 @@ function countsOf(value: Column): ProxyCounts {
     status_3xx: value('hrsp_3xx'),
     status_4xx: value('hrsp_4xx'),
     status_5xx: value('hrsp_5xx'),
-    // See COUNT_UNAVAILABLE in plan/backend-rules.ts. The rules of 0.5 counted gRPC errors there.
+    // See COUNT_UNAVAILABLE in plan/backend-rules.ts. These are a subset of the 5xx responses.
     unavailable: Math.min(value('wrew'), value('hrsp_5xx')),
   }
 }

@@ -9,9 +9,9 @@ import {
   endpointsOf,
   requireReplaceable,
 } from '../../../../services/docker/containers/replacement.ts'
-import { STACK_LABEL, stacksOfLabels } from '../../../../services/model/compose-project.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { spareName } from '../../../../services/model/container-edit.ts'
+import { STACK_LABEL, stacksOfLabels } from '../../../../services/project/compose-project.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { spareName } from '../../../../services/task/container-edit.ts'
 import type { ShutdownGuard } from '../../shutdown-guard.ts'
 import { type ContainerEditDeps, EditLease } from './lease.ts'
 import { settleEdit } from './settle.ts'
@@ -57,7 +57,7 @@ async function replace(
     throw new StatusError('Aborted', `the container is no longer named ${name}; reload the page`)
   if (!container || !task?.status?.container?.containerId)
     throw new StatusError('Aborted', `container ${name} is still being created; try again`)
-  const lease = new EditLease(deps, container, task)
+  const lease = new EditLease(deps, container)
   const revert = async (error: unknown): Promise<never> => {
     const failure = await undo(clock, () => settleEdit(deps, lease, EditAction.EDIT_UNDO))
     throw withOutcome(error, failure || 'The previous container was restored.')

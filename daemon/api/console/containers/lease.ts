@@ -3,12 +3,10 @@ import {
   type ContainerEdit,
   EditAction,
   type StandaloneContainer,
-  type Task,
 } from '../../../../proto/index.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { newId, systemRandom } from '../../../../runtime/random.ts'
-import { editAfter } from '../../../../services/model/container-edit.ts'
 import type { Control } from '../../docker/backend.ts'
 import type { InternalDockerClient } from './client.ts'
 
@@ -23,15 +21,11 @@ export interface ContainerEditDeps {
 export class EditLease {
   readonly #deps: ContainerEditDeps
   readonly #holder = newId(systemRandom)
-  readonly #task: Task
   #container: StandaloneContainer
-  /** A 0.4 leader stores no record, which then exists only in this object. */
-  #isStored = true
 
-  constructor(deps: ContainerEditDeps, container: StandaloneContainer, task: Task) {
+  constructor(deps: ContainerEditDeps, container: StandaloneContainer) {
     this.#deps = deps
     this.#container = container
-    this.#task = task
   }
 
   get containerId(): string {
@@ -58,20 +52,16 @@ export class EditLease {
 
   /** @throws StatusError FailedPrecondition or NotFound if the leader has taken over */
   async record(action: EditAction, error = ''): Promise<void> {
-    const stored = await this.#send(action, error)
-    this.#isStored = Boolean(stored)
-    const step = { action, error, holder: this.#holder }
-    const edit = stored ?? editAfter(this.#container, this.#task, step)
+    const edit = await this.#send(action, error)
     if (edit) this.#container = { ...this.#container, edit }
   }
 
-  /** A leader that stores the record has already done this when it created the container. */
+  /** Updates the local copy. The leader stored the ID when it created the container. */
   created(id: string): void {
     this.#container = { ...this.#container, edit: { ...this.edit, newId: id } }
   }
 
   async #send(action: EditAction, error: string): Promise<ContainerEdit | null | undefined> {
-    if (!this.#isStored) return undefined
     const request = { id: this.containerId, edit: { action, error, holder: this.#holder } }
     return (await this.#deps.control.updateContainer(request)).container?.edit
   }

@@ -3,7 +3,7 @@
 import { EditAction, type NetworkAttachmentSpec } from '../../../../proto/index.ts'
 import { ignoreCodes, messageOf } from '../../../../runtime/errors.ts'
 import { omitEmpty } from '../../../../services/docker/json.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { type ContainerEditDeps, EditLease } from './lease.ts'
 import { judgeReplacement } from './verdict.ts'
 
@@ -11,7 +11,7 @@ import { judgeReplacement } from './verdict.ts'
 export async function recoverEdit(deps: ContainerEditDeps, id: string): Promise<void> {
   const { container, task } = await deps.control.getContainer({ id })
   if (!container?.edit || !task) return
-  const lease = new EditLease(deps, container, task)
+  const lease = new EditLease(deps, container)
   await lease.hold(EditAction.EDIT_TAKE_OVER, async () => {
     try {
       await settleEdit(deps, lease, lease.edit.outcome || (await outcomeOf(deps, lease)))

@@ -3,8 +3,8 @@ import type { Task } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { asObject, type JsonObject } from '../../../../runtime/json.ts'
-import { closedPortsText, routedPorts } from '../../../../services/model/listening.ts'
-import { isServing } from '../../../../services/model/task.ts'
+import { closedPortsText, routedPorts } from '../../../../services/task/listening.ts'
+import { isServing } from '../../../../services/task/task.ts'
 import type { ContainerEditDeps, EditLease } from './lease.ts'
 
 const POLL_MS = 500

@@ -34,6 +34,7 @@ export async function planText(
       prune,
       ...(force && { force }),
       avoidEarlierImages: true,
+      ...(input.imagesFrom && { imagesFrom: input.imagesFrom }),
       resolveImage: keepImages ? 'never' : undefined,
       ...(ignoreMigrationErrors && { ignoreMigrationErrors }),
       ...(input.skipCheckpoint && { checkpoint: false }),

@@ -5,10 +5,15 @@ import type {
   Service,
   ServiceSpec,
 } from '../../../../proto/index.ts'
+import { imageOriginText } from '../../../../services/format/image.ts'
 import { writerName } from '../../../../services/format/writer.ts'
-import { isUndecided, resultText } from '../../../../services/model/deploy-outcome.ts'
-import { revertTarget } from '../../../../services/model/revert-target.ts'
-import { isRolloutHeld, releasedService } from '../../../../services/model/rollout.ts'
+import {
+  isProvisional,
+  isUndecided,
+  resultText,
+} from '../../../../services/release/deploy-outcome.ts'
+import { revertTarget } from '../../../../services/release/revert-target.ts'
+import { isRolloutHeld, releasedService } from '../../../../services/release/rollout.ts'
 import type { SpecChange } from '../../../../services/spec/diff.ts'
 import { changesBetween } from '../../../../services/spec/revision-changes.ts'
 import { summarizeSpecs } from '../../../../services/spec/summary.ts'
@@ -29,15 +34,16 @@ export function describeRevisions({
 }: HistoryInput): readonly PastRevision[] {
   return revisions
     .map((revision, at): PastRevision => {
-      const { number, atMs, author, message, commit = '', pinned } = revision
+      const { number, atMs, author, message, commit = '', pinned, outcome } = revision
       return {
         number,
         atMs,
         author: writerName(author, hosts),
         message,
         commit,
+        imagesFrom: imageOriginText(revision.imagesFrom),
         result: resultText(revision),
-        isOpen: revision.outcome !== null && isUndecided(revision.outcome),
+        isOpen: outcome !== null && (isUndecided(outcome) || isProvisional(outcome)),
         isPinned: pinned,
         changes: changeTexts(revisions[at - 1], revision),
         back: changeTexts(revisions.at(-1), revision),

@@ -1,14 +1,12 @@
 // Resolves the bind mounts of a new container. Finds the nodes on which the mount sources exist,
 // and collects the small files to store with the container.
 import type { Node, Task } from '../../../../proto/index.ts'
-import { isTooOld, PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import type { PlacementRequirement } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
 import { FILE_MAX_BYTES } from '../../../../services/docker/containers/stored-files.ts'
-import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/model/host-path.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { pathsRequest } from '../../../../services/model/paths-request.ts'
+import { type BoundPath, boundPaths, isSystemPath } from '../../../../services/data/host-path.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
+import { pathsRequest } from '../../../../services/data/paths-request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { findOnNodes } from '../engines/request.ts'
@@ -43,16 +41,7 @@ export async function bindsFor(
 ): Promise<ResolvedBinds> {
   const paths = boundPaths(run.binds)
   if (paths.length === 0) return { needs: [], files: [], newPaths: [] }
-  const [answers, { cluster }] = await Promise.all([
-    findOnNodes(backend, call, pathsRequest(paths.map(({ path }) => path))),
-    backend.control.getCluster({}),
-  ])
-  // A leader of the previous release would not keep the container on the node that has its data.
-  if (isTooOld(cluster))
-    throw new StatusError(
-      'FailedPrecondition',
-      `bind mounts are not available until the upgrade to ${PREVIOUS_FORMAT.version} is finished; run: skein upgrade --finish`,
-    )
+  const answers = await findOnNodes(backend, call, pathsRequest(paths.map(({ path }) => path)))
   const needs: PlacementRequirement[] = []
   const files: ResolvedBinds['files'][number][] = []
   const newPaths: string[] = []

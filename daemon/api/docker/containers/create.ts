@@ -2,8 +2,8 @@
 // container, and the agent on the chosen node creates it.
 import { type StandaloneContainerSpec, type Task, TaskState } from '../../../../proto/index.ts'
 import { StatusError, hasCode } from '../../../../runtime/errors.ts'
-import { randomName } from '../../../../services/model/random-name.ts'
-import { isTerminal, observedState } from '../../../../services/model/task.ts'
+import { randomName } from '../../../../services/task/random-name.ts'
+import { isTerminal, observedState } from '../../../../services/task/task.ts'
 import {
   readRun,
   type RunRequest,
@@ -53,7 +53,7 @@ export async function createContainer(
   const clientNodeId = backend.clientNodeId()
   const given = specOf(call, { ...run, ...bodies }, name, placement, links)
   const placed = given.task && (await withImagePlatforms(backend, call, given.task, copies))
-  // The empty list distinguishes the container from one whose uploads 0.4 did not record.
+  // The empty list distinguishes the container from one whose uploads were not recorded.
   const spec = { ...given, task: placed, clientNodeId, uploads: { archives: [] } }
   const { portRanges } = run
   const { container } = await control

@@ -3,13 +3,13 @@ import type { HostFile } from '../../../../proto/index.ts'
 import { ignoreCodes } from '../../../../runtime/errors.ts'
 import { asObject } from '../../../../runtime/json.ts'
 import { clientBody } from '../../../../services/docker/containers/client-body.ts'
-import { runBinds } from '../../../../services/docker/containers/run-binds.ts'
 import { objectOf } from '../../../../services/docker/containers/run-body.ts'
+import { runBinds } from '../../../../services/docker/containers/run-mounts.ts'
 import {
   FILE_MAX_BYTES,
   UPLOADS_MAX_BYTES,
 } from '../../../../services/docker/containers/stored-files.ts'
-import { boundPaths } from '../../../../services/model/host-path.ts'
+import { boundPaths } from '../../../../services/data/host-path.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

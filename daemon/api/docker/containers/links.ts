@@ -21,7 +21,7 @@ import {
   textOf,
   textsOf,
 } from '../../../../services/docker/containers/run-body.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { requestNode, errorOfResponse } from '../engines/request.ts'

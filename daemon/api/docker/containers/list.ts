@@ -18,8 +18,8 @@ import {
 import { removedNode } from '../../../../services/docker/containers/lost.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { type DockerFilters, portsOf } from '../../../../services/docker/filters.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { isStandalone, isDesired } from '../../../../services/model/task.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
+import { isStandalone, isDesired } from '../../../../services/task/task.ts'
 import { type HttpResponse, okList } from '../../http/response.ts'
 import {
   type NodeResponse,

@@ -15,7 +15,7 @@ import {
   textsOf,
 } from '../../../../services/docker/containers/run-body.ts'
 import type { Json } from '../../../../services/docker/json.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
 import { done, type HttpResponse, ok } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

@@ -1,16 +1,17 @@
 import type { Node, StandaloneContainer, Task } from '../../../../proto/index.ts'
-import { StatusError, hasCode, ignoreCodes } from '../../../../runtime/errors.ts'
+import { hasCode, ignoreCodes, StatusError } from '../../../../runtime/errors.ts'
 import { asObject } from '../../../../runtime/json.ts'
 import {
   describeUnreachableNode,
   removedNode,
 } from '../../../../services/docker/containers/lost.ts'
-import { hasIdForm, isChancePrefix } from '../../../../services/model/id-reference.ts'
-import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
-import { isUp, findOnNodes, type NodeResponse } from '../engines/request.ts'
+import { hasIdForm, isChancePrefix } from '../../../../services/kinds/id-reference.ts'
+import { nameOf, nodeName } from '../../../../services/kinds/object-names.ts'
+import { findOnNodes, isUp, type NodeResponse } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
-import { findSlotTask } from './slot.ts'
+import { preferredTask, serviceOfSlot } from '../../../../services/task/target.ts'
+import { taskName } from '../../../../services/task/task.ts'
 
 /** A container and the node it is on. */
 export interface ContainerLocation {
@@ -145,3 +146,25 @@ async function locateUnmanagedContainer(
 
 const noContainer = (reference: string): StatusError =>
   new StatusError('NotFound', `No such container: ${reference.slice(0, 200)}`)
+
+/**
+ * Returns the current task of a slot such as `db.1`. Returns undefined if the caller cannot view
+ * such a slot, or if the name belongs to a container that was created directly on an engine.
+ */
+async function findSlotTask(
+  backend: Backend,
+  call: DockerApiCall,
+  name: string,
+): Promise<Task | undefined> {
+  const serviceId = serviceOfSlot(name)
+  // The names in a new container's configuration (`--link`, `--volumes-from`) are stored and passed
+  // to the engine, which cannot resolve slots.
+  if (serviceId === undefined || call.path === '/containers/create') return undefined
+  const listed = await backend.control
+    .listTasks({ serviceId })
+    .catch(ignoreCodes('NotFound', 'InvalidArgument'))
+  const task = preferredTask(listed?.tasks.filter(each => taskName(each) === name) ?? [])
+  if (!task || call.scope.hidesForeign) return task
+  const unmanaged = await findOnNodes(backend, call, `/containers/${name}/json`)
+  return unmanaged.length === 0 ? task : undefined
+}

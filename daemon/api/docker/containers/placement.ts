@@ -7,7 +7,7 @@ import {
   type PlacementRequirement,
 } from '../../../../services/docker/containers/placement.ts'
 import type { RunRequest } from '../../../../services/docker/containers/read-run.ts'
-import { nodeName, specName } from '../../../../services/model/object-names.ts'
+import { nodeName, specName } from '../../../../services/kinds/object-names.ts'
 import { findOnNodes } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

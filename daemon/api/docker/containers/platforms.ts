@@ -11,9 +11,9 @@ import {
   parsePlatform,
   platformCheck,
   platformText,
-} from '../../../../services/model/platform.ts'
+} from '../../../../services/image/platform.ts'
 import { digestsOf } from '../../../../services/docker/images/version.ts'
-import { satisfies } from '../../../../services/model/task-constraints.ts'
+import { satisfies } from '../../../../services/task/constraints.ts'
 import { repositoryOf } from '../../../../services/spec/image.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

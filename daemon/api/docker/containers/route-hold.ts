@@ -1,7 +1,7 @@
 // Stops and starts a container without failing the requests of its routes.
 import { sleep } from '../../../../runtime/clock.ts'
-import { isServing } from '../../../../services/model/task.ts'
-import { DRAIN_WAIT_MS } from '../../../../services/model/task-shutdown.ts'
+import { isServing } from '../../../../services/task/task.ts'
+import { DRAIN_WAIT_MS } from '../../../../services/task/shutdown.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

@@ -1,10 +1,11 @@
 // Implements `docker start` and `restart`. The managers assign the ports, and the node's engine
 // starts the container. The response is sent once the other nodes can resolve the container's name.
 import { hasCode, StatusError } from '../../../../runtime/errors.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
+import { claimAddresses } from './addresses.ts'
 import { reportOriginals } from './files.ts'
 import { type ContainerLocation, locateContainer } from './owner.ts'
 import { untilServed } from './served.ts'
@@ -24,6 +25,7 @@ export async function startContainer(
   const owner = await locateContainer(backend, call, call.id)
   const { id, container } = owner
   await requireNetworks(backend, container)
+  await claimAddresses(backend, call, owner)
   await reportOriginals(backend, call, owner)
   const publishes = (container?.spec?.ports.length ?? 0) > 0
   if (!container || !publishes) return startOnNode(backend, call, action, owner)

@@ -1,6 +1,6 @@
 import type { Node } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import { ok, type HttpResponse } from '../../http/response.ts'
 import {
   type NodeResponse,
@@ -14,7 +14,7 @@ import {
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { engineProblem, isEngineDown } from '../../../../services/model/node.ts'
+import { engineProblem, isEngineDown } from '../../../../services/node/node.ts'
 
 /** Timeout per node. Removing large amounts of data is slow. */
 const LIMIT_MS = 120_000

@@ -10,8 +10,8 @@ import {
   atLeast,
 } from '../../../../services/docker/api-compat.ts'
 import type { Json } from '../../../../services/docker/json.ts'
-import { isConnected } from '../../../../services/model/node.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { isConnected } from '../../../../services/node/node.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import { type EngineHttpRequest, readResponseText } from '../../../engine/http.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

@@ -4,7 +4,7 @@ import { SetMap } from '../../../../runtime/collections.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { newestImage } from '../../../../services/docker/images/holders.ts'
 import { imagesOf, mergeImages } from '../../../../services/docker/merge.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import { type HttpResponse, okList } from '../../http/response.ts'
 import {
   type NodeResponse,

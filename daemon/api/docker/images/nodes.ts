@@ -1,6 +1,6 @@
 import type { Node } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { isUp } from '../engines/request.ts'

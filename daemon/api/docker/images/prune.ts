@@ -3,15 +3,15 @@
 import type { ImageVersion, Node, Revision } from '../../../../proto/index.ts'
 import { ignoreCodes } from '../../../../runtime/errors.ts'
 import { mayMatchContent } from '../../../../services/docker/images/content.ts'
+import { referenceOf } from '../../../../services/docker/images/reference.ts'
 import {
   isKnownVersion,
   mountedImageSpecs,
-  referenceOf,
   versionOf,
 } from '../../../../services/docker/images/version.ts'
 import type { UnusedImages } from '../../../../services/docker/images/unused.ts'
-import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
-import { checkedPlanToken } from '../../../../services/model/plan-token.ts'
+import { nameOf, nodeName } from '../../../../services/kinds/object-names.ts'
+import { checkedPlanToken } from '../../../../services/stack/plan-token.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
@@ -22,7 +22,7 @@ import {
   withoutErrors,
 } from '../engines/request.ts'
 import { forwardPrune, pruneEach } from '../engines/prune.ts'
-import { retainedSpecs } from '../../../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../../../services/release/working-revision.ts'
 
 const MEASURE_LIMIT_MS = 30_000
 

@@ -3,7 +3,7 @@
 import type { Node } from '../../../../proto/index.ts'
 import { StatusError, messageOf } from '../../../../runtime/errors.ts'
 import { newestImage } from '../../../../services/docker/images/holders.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

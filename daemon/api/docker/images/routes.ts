@@ -25,7 +25,7 @@ import { pushImage } from './push.ts'
 import { listUnusedImages, pruneImages } from './prune.ts'
 import { requestedName, tagImage } from './tags.ts'
 import { type DockerRoute, route } from '../router.ts'
-import { disabledInDrill } from '../../../../services/model/drill.ts'
+import { disabledInDrill } from '../../../../services/node/drill.ts'
 
 /** Timeout for a node to remove an image. */
 const LIMIT_MS = 60_000

@@ -6,7 +6,7 @@ import {
   shownLabels,
 } from '../../../../services/docker/containers/labels.ts'
 import type { Json } from '../../../../services/docker/json.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { ok, okList } from '../../http/response.ts'
 import { isOnNetwork, isTask } from '../containers/list.ts'
 import { type DockerRoute, route } from '../router.ts'

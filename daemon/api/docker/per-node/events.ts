@@ -8,7 +8,7 @@ import {
 import { withEventAttributes } from '../../../../services/docker/engine-event.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
 import { driverOf } from '../../../../services/docker/swarm/write-network.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { DockerApiCall } from '../call.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { withSwarmLabels } from './containers.ts'

@@ -14,7 +14,7 @@ import { localEngine } from '../engines/local-engine.ts'
 import { errorOfResponse, requestNode, withQuery } from '../engines/request.ts'
 import type { DockerRoute } from '../router.ts'
 import { isManager } from '../swarm/state.ts'
-import { NETWORK_ID_LABEL } from '../../../../services/model/network-label.ts'
+import { NETWORK_ID_LABEL } from '../../../../services/net/label.ts'
 
 /** Measuring the size of containers can take minutes. */
 const LIMIT_MS = 600_000

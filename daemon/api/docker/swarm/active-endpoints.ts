@@ -1,6 +1,6 @@
 import type { Task } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { hasProcess, isStandalone, isDesired } from '../../../../services/model/task.ts'
+import { hasProcess, isStandalone, isDesired } from '../../../../services/task/task.ts'
 import { requestNode, isUp } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

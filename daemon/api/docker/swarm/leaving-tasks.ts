@@ -5,7 +5,7 @@
 // removed tasks stay in the list for KEEP_MS.
 import { type Task, TaskState } from '../../../../proto/index.ts'
 import { sleep, type Clock } from '../../../../runtime/clock.ts'
-import { isTerminal, observedState } from '../../../../services/model/task.ts'
+import { isTerminal, observedState } from '../../../../services/task/task.ts'
 
 const KEEP_MS = 60_000
 const MAX_KEPT = 2_000

@@ -13,7 +13,7 @@ import {
   requestedNetworkObject,
   scopeOf,
 } from '../../../../services/docker/swarm/write-network.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
 import { networksInUse } from '../../../../services/net/usage.ts'
 import { requireNoActiveEndpoints } from './active-endpoints.ts'
 import { type HttpResponse, created, done, ok, okList } from '../../http/response.ts'

@@ -13,8 +13,8 @@ import {
   withoutOmitted,
 } from '../../../../services/docker/swarm/omitted-fields.ts'
 import { serviceObject, withEmptyBlocks } from '../../../../services/docker/swarm/write-service.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { modeName } from '../../../../services/model/service.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { modeName } from '../../../../services/service/service.ts'
 import { countReplicas } from '../../../../services/status/replicas.ts'
 import { atLeast } from '../../../../services/docker/api-compat.ts'
 import { created, done, ok, okList } from '../../http/response.ts'
@@ -23,7 +23,7 @@ import { type DockerApiCall, outOfSequence } from '../call.ts'
 import type { RemovedTaskCache } from './leaving-tasks.ts'
 import { type DockerRoute, route } from '../router.ts'
 import { isCurrentVersion, withRequestedCount } from '../../../../services/docker/swarm/scaling.ts'
-import { trueMountsOf } from '../../../../services/model/bound-volume.ts'
+import { trueMountsOf } from '../../../../services/data/bound-volume.ts'
 
 const FILTERS = ['id', 'label', 'mode', 'name', 'runtime'] as const
 const NAME_LETTERS = 'abcdefghijklmnopqrstuvwxyz'

@@ -1,17 +1,18 @@
 import type { Node, Service, Task } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import type { DockerFilters } from '../../../../services/docker/filters.ts'
-import { permanentFailureReason } from '../../../../services/model/permanent-failure.ts'
+import { releaseCauseDetail } from '../../../../services/release/cause.ts'
+import { convergenceFailure } from '../../../../services/release/convergence.ts'
 import type { Json } from '../../../../services/docker/json.ts'
 import { taskObject } from '../../../../services/docker/swarm/write-task.ts'
-import { displayName } from '../../../../services/model/object-names.ts'
+import { displayName } from '../../../../services/kinds/object-names.ts'
 import {
   containerName,
   isStandalone,
   stateFromName,
   stateName,
-} from '../../../../services/model/task.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
+} from '../../../../services/task/task.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
 import { ok, okList } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { RemovedTaskCache } from './leaving-tasks.ts'
@@ -138,12 +139,12 @@ function requireCanConverge(
 ): void {
   if (service === undefined) return
   const own = tasks.filter(({ serviceId }) => serviceId === service.id)
-  const reason = permanentFailureReason(service, own, nodes, nowMs)
-  if (reason === undefined) return
+  const cause = convergenceFailure({ service, tasks: own, nodes, nowMs })
+  if (!cause) return
   const name = displayName(service)
   throw new StatusError(
     'FailedPrecondition',
-    `service ${name} cannot start: ${reason}; the service has not been removed or rolled back; for details, run: docker service ps --no-trunc ${name}`,
+    `service ${name} cannot start: ${releaseCauseDetail(cause)}; the service has not been removed or rolled back; for details, run: docker service ps --no-trunc ${name}`,
   )
 }
 

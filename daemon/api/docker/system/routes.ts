@@ -1,6 +1,6 @@
 import { buildsWithBuildKit } from '../../../../services/docker/images/builder.ts'
 import type { Json } from '../../../../services/docker/json.ts'
-import { imageArchitecture } from '../../../../services/model/platform.ts'
+import { imageArchitecture } from '../../../../services/image/platform.ts'
 import { type HttpResponse, ok } from '../../http/response.ts'
 import { tryRead } from '../engines/request.ts'
 import type { Backend } from '../backend.ts'

@@ -1,8 +1,7 @@
 // A global service's project files outlive it like a named volume, and are pruned like one.
 import type { Service } from '../../../../proto/index.ts'
 import { asObject } from '../../../../runtime/json.ts'
-import { runsEarlierRelease } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { keptFilesRequest } from '../../../engine/kept-files.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
@@ -19,7 +18,7 @@ export async function withKeptFilesPruned(
   services: readonly Service[],
 ): Promise<NodeResponse> {
   const { node, status } = response
-  if (status !== 200 || runsEarlierRelease(node)) return response
+  if (status !== 200) return response
   // After a cluster restore, a container may belong to a service that the managers do not have.
   const listed = await requestNode(backend, call, node, '/containers/json?all=1', {
     limitMs: LIMIT_MS,

@@ -1,7 +1,7 @@
 import type { VolumeListEntry } from '../../../../services/docker/swarm/write-volume.ts'
-import { nodeName, specName } from '../../../../services/model/object-names.ts'
+import { nodeName, specName } from '../../../../services/kinds/object-names.ts'
 import { isUp } from '../engines/request.ts'
-import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../../../services/data/bound-volume.ts'
 import type { Backend } from '../backend.ts'
 
 /**

@@ -8,8 +8,8 @@ import {
   ANONYMOUS_LABEL,
   type VolumeListEntry,
 } from '../../../../services/docker/swarm/write-volume.ts'
-import { SET_ASIDE_LABEL, setAsideFrom } from '../../../../services/model/set-aside.ts'
-import { isWorkspace } from '../../../../services/model/workspace-volume.ts'
+import { SET_ASIDE_LABEL, setAsideFrom } from '../../../../services/data/set-aside.ts'
+import { isWorkspace } from '../../../../services/data/workspace-volume.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'

@@ -5,9 +5,9 @@ import { errorOfResponse, findOnNodes, onEach, requestNode } from '../engines/re
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { knownVolumes } from './known.ts'
-import { isCopyName } from '../../../../services/model/checkpoint.ts'
-import { replaceAdvice } from '../../../../services/model/missing-data.ts'
-import { disabledInDrill } from '../../../../services/model/drill.ts'
+import { isCopyName } from '../../../../services/data/checkpoint.ts'
+import { replaceAdvice } from '../../../../services/data/missing-data.ts'
+import { disabledInDrill } from '../../../../services/node/drill.ts'
 import type { Node } from '../../../../proto/index.ts'
 
 /**

@@ -10,8 +10,8 @@ import {
   matchesVolumeFilters,
   volumeObject,
 } from '../../../../services/docker/swarm/write-volume.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { isWorkspace } from '../../../../services/model/workspace-volume.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
+import { isWorkspace } from '../../../../services/data/workspace-volume.ts'
 import { type HttpResponse, created, ok } from '../../http/response.ts'
 import {
   requestAllNodes,

@@ -4,9 +4,7 @@ import { ServerResponse, type IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { closeSocket } from './socket-end.ts'
 import { type Clock, sleep } from '../../../../runtime/clock.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
 import { type HttpResponse, drained, send } from '../../http/response.ts'
-import { MAX_BODY_BYTES } from '../../http/request-body.ts'
 import { protocolOf } from '../engines/forward.ts'
 
 /**
@@ -26,41 +24,8 @@ export interface Upgrade {
 }
 
 /** Reads the body of an upgrade request. The bytes after it stay in the socket. */
-export async function* upgradeBody(
-  request: IncomingMessage,
-  socket: Socket,
-): AsyncGenerator<Uint8Array, void, undefined> {
-  // From version 26 on, Node.js parses the body of an upgrade request. Earlier versions report a
-  // complete request without a body, and leave the body in the socket.
-  if (!request.complete || request.readableLength > 0) {
-    yield* request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>
-    return
-  }
-  let left = Number(request.headers['content-length'] ?? 0)
-  if (left > MAX_BODY_BYTES)
-    throw new StatusError(
-      'ResourceExhausted',
-      `request body exceeds the limit of ${MAX_BODY_BYTES} bytes`,
-    )
-  while (left > 0) {
-    const chunk = (socket.read(Math.min(left, socket.readableLength || 1)) ?? undefined) as
-      | Buffer
-      | undefined
-    if (chunk) {
-      left -= chunk.length
-      yield chunk
-      continue
-    }
-    if (socket.readableEnded || socket.destroyed)
-      throw new StatusError('InvalidArgument', 'got EOF while reading request body')
-    await new Promise<void>(resolve => {
-      const done = (): void => {
-        for (const event of ['readable', 'end', 'close']) socket.off(event, done)
-        resolve()
-      }
-      for (const event of ['readable', 'end', 'close']) socket.once(event, done)
-    })
-  }
+export function upgradeBody(request: IncomingMessage): AsyncIterable<Uint8Array> {
+  return request.iterator({ destroyOnReturn: false })
 }
 
 /**

@@ -1,17 +1,9 @@
-import { make } from '../../../../proto/codec.ts'
-import {
-  v1,
-  type Volume,
-  type VolumeBackup,
-  type CancelVolumeBackupRequest,
-} from '../../../../proto/index.ts'
+import type { CancelVolumeBackupRequest, Volume } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { displayName } from '../../../../services/model/object-names.ts'
-import { type Principal, userOf } from '../../../access/principal.ts'
-import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
-import { ownerOf } from '../../../state/owner.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
+import { displayName } from '../../../../services/kinds/object-names.ts'
+import { userOf } from '../../../access/principal.ts'
+import { requireWorkingFailover } from '../../../relocation/failover/policy.ts'
 import { backupHome } from '../../../data/volumes/backup/home.ts'
 import {
   cancelBackups,
@@ -19,39 +11,26 @@ import {
   waitingRequests,
 } from '../../../data/volumes/backup/requests.ts'
 import { discoverPaths } from '../../../data/paths/survey.ts'
-import { directoryOn } from '../../../../services/model/bound-volume.ts'
+import { directoryOn } from '../../../../services/data/bound-volume.ts'
 import { requireDirectoryBackup } from '../../../data/volumes/directories/limits.ts'
-import { requestedPath, volumeForPath } from './host-path.ts'
+import { requestedPath, volumeForPath } from '../../../workloads/stack/paths/backup.ts'
 import { backupSet, updateRun } from '../../../data/volumes/backup/set.ts'
-import {
-  mergeSettings,
-  settingsOf,
-  type SettingsRequest,
-  specifiedSettings,
-} from '../../../data/volumes/backup/settings.ts'
+import { settingsOf, type SettingsRequest } from '../../../data/volumes/backup/settings.ts'
 import { requireHolders } from '../../../data/volumes/holders/first-holder.ts'
-import {
-  CLUSTER_REPOSITORY,
-  parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
+import { CLUSTER_REPOSITORY, parseTargetReference } from '../../../../services/backup/repository.ts'
 import {
   backupsOf,
-  findDestination,
   narrowedTo,
   requireDestination,
-} from '../../../../services/model/backup-destinations.ts'
+} from '../../../../services/backup/destinations.ts'
 import {
-  repositoryOf,
   requireBackupsEnabled,
   resolveRepository,
 } from '../../../data/volumes/backup/repository.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { failedPrecondition } from '../../sequence.ts'
-import { authorizeSettings, authorizeTarget, requireUsableSecret } from './access.ts'
-import { commandService } from './command.ts'
-import { requestBackup } from './request.ts'
+import { requireUsableSecret } from '../../../data/volumes/backup/access.ts'
+import { requestBackup } from '../../../data/volumes/backup/apply-request.ts'
 import { diskWarnings, passwordWarnings } from './warnings.ts'
-import { withStorableRetention } from '../../../data/volumes/backup/retention.ts'
 import {
   requestedDestination,
   requireOwnSchedule,
@@ -61,9 +40,10 @@ import {
 import { volumePasswordWarnings } from '../../../access/backup-password.ts'
 import { requireOwnPassword } from '../../../data/volumes/backup/default-password.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
+import { failedPrecondition } from '../../../../runtime/errors.ts'
+import { authorizedSettings } from '../../../data/volumes/backup/authorized-settings.ts'
+import { withOwnSettings } from '../../../../services/backup/stack-backup.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
-import { SHELL_COMMAND } from '../../../../services/fields/hidden-values.ts'
 
 /**
  * Backs up a volume immediately. Later backups follow the volume's schedule.
@@ -97,7 +77,7 @@ export async function backupVolume(
     const { backup, runId } = requestBackup(stored, wanted)
     const isOwn =
       request.settings !== null && !isExtra && !equal(settingsOf(stored), settingsOf(settings))
-    const after = withRequested(tx, volume, stored, isOwn ? withOwnSettings(backup) : backup)
+    const after = withRequested(volume, stored, isOwn ? withOwnSettings(backup) : backup)
     if (backup.everyMs !== stored.everyMs || backup.repository !== stored.repository)
       requireWorkingFailover(tx, after)
     tx.update('volume', after)
@@ -155,54 +135,4 @@ export async function cancelVolumeBackup(
     for (const member of members) updateRun(tx, member, backup => cancelBackups(backup, nowMs))
   })
   return {}
-}
-
-/**
- * Returns the backup settings that result from a request, after authorizing them.
- * @param user undefined for calls over a local socket
- */
-export function authorizedSettings(
-  tx: ReadTx,
-  user: Principal | undefined,
-  volume: Volume,
-  stored: VolumeBackup,
-  request: SettingsRequest,
-): ReturnType<typeof mergeSettings> {
-  const given = specifiedSettings(request)
-  const specified = {
-    ...given,
-    ...(given.before && { before: SHELL_COMMAND.restore(given.before, stored.before) }),
-  }
-  const { repository } = specified
-  // If the caller may not choose a repository, the request is denied before the repository is
-  // validated.
-  if (repository !== undefined)
-    authorizeSettings(tx, user, volume, make(v1.VolumeBackup, { repository }))
-  const destination = repository !== undefined && {
-    repository: storedForm(tx, repository, volume, stored),
-  }
-  const { settings: merged, isExtra } = mergeSettings(stored, { ...specified, ...destination })
-  const settings = withStorableRetention(tx, merged, specified)
-  const name = displayName(volume)
-  if (settings.repository === '')
-    throw failedPrecondition(
-      `volume ${name} has no backup destination; set one with: skein volume backup ${name} --to …`,
-    )
-  const authorized = request.settings ? authorizeSettings(tx, user, volume, settings) : settings
-  authorizeTarget(user, settings.repository)
-  // If a `--before` command is restricted to those containers of the stack that have no host
-  // access, the restriction remains even when a user with the `host` permission changes another
-  // setting.
-  const confined = authorized.confined || settings.confined
-  const beforeService = commandService(tx, narrowedTo(volume, stored), { ...authorized, confined })
-  return { settings: { ...authorized, confined, beforeService }, isExtra }
-}
-
-function storedForm(tx: ReadTx, repository: string, volume: Volume, stored: VolumeBackup): string {
-  if (repository === CLUSTER_REPOSITORY) return repository
-  const isSame = findDestination(volume, repository)?.repository === stored.repository
-  const name = (isSame && stored.repositoryName) || displayName(volume)
-  const reference = parseTargetReference(repository)
-  if (!reference || reference.stack !== '') return repositoryOf(repository, name)
-  return `${reference.target}/${ownerOf(tx, 'volume', volume)}`
 }

@@ -1,21 +1,20 @@
 // A restore uses the volume's default destination, unless another may have what the user wants.
 import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
-import { messageOf } from '../../../../runtime/errors.ts'
+import { failedPrecondition, messageOf } from '../../../../runtime/errors.ts'
 import {
   backupsByInterval,
   destinationName,
   destinationNames,
   lastSuccessMs,
   narrowedTo,
-} from '../../../../services/model/backup-destinations.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+} from '../../../../services/backup/destinations.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { backupSources } from '../../../data/volumes/backup/sources.ts'
 import { dataIdOf } from '../../../data/volumes/identity.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { failedPrecondition } from '../../sequence.ts'
-import { isLatest } from './choose-data.ts'
+import { isLatest } from '../../../data/volumes/restore/select/data.ts'
 import { listVolumeBackups } from './list.ts'
 
 /** @throws StatusError FailedPrecondition if the default destination is unavailable or behind */

@@ -1,7 +1,7 @@
 // Selects, adds and removes the backup destinations of a volume.
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import {
   backupsOf,
@@ -12,19 +12,17 @@ import {
   isStackOnly,
   requireDestination,
   withDestinations,
-} from '../../../../services/model/backup-destinations.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../../services/model/backup-holders.ts'
-import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+} from '../../../../services/backup/destinations.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../../services/backup/holders.ts'
+import { CLUSTER_REPOSITORY } from '../../../../services/backup/repository.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import {
   removedSchedules,
   requireValidDestinations,
 } from '../../../data/volumes/backup/destinations.ts'
 import { type SettingsRequest, specifiedSettings } from '../../../data/volumes/backup/settings.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import { requireWorkingFailover } from '../../../workloads/failover/policy.ts'
+import { requireWorkingFailover } from '../../../relocation/failover/policy.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { failedPrecondition } from '../../sequence.ts'
 
 /**
  * Returns the destination that a backup request applies to. A new destination starts with the
@@ -32,9 +30,9 @@ import { failedPrecondition } from '../../sequence.ts'
  * @throws StatusError if the request is ambiguous or specifies an unknown destination
  */
 export function requestedDestination(volume: Volume, request: SettingsRequest): VolumeBackup {
-  const { destination, severalDestinations } = request.update ?? {}
+  const destination = request.update?.destination
   if (typeof destination === 'string') return requireDestination(volume, destination)
-  const usual = severalDestinations ? defaultBackup(volume) : volume.backup
+  const usual = defaultBackup(volume)
   if (!usual) return make(v1.VolumeBackup, { autoPause: true })
   const specified = specifiedSettings(request)
   const hasSeveral = volume.otherBackups.length > 0
@@ -46,14 +44,9 @@ export function requestedDestination(volume: Volume, request: SettingsRequest): 
     )
   }
   const known = findDestination(volume, specified.repository)
-  // An earlier client would report the result of the first destination as its own.
-  if (known && known !== usual && !severalDestinations)
-    throw failedPrecondition(
-      `volume ${nameOf(volume)} has several backup destinations, and this client supports only the first; upgrade the client`,
-    )
   if (known) return known
   const isAdded = usual.everyMs > 0 ? specified.everyMs !== undefined : hasSeveral
-  if (!severalDestinations || !isAdded) return usual
+  if (!isAdded) return usual
   const { pause, stop, before, beforeService, confined, secret } = usual
   const inherited = { pause, stop, before, beforeService, confined, secret }
   return make(v1.VolumeBackup, {
@@ -64,19 +57,14 @@ export function requestedDestination(volume: Volume, request: SettingsRequest): 
 }
 
 /** Returns the volume with the new state of the destination that requestedDestination() chose. */
-export function withRequested(
-  tx: ReadTx,
-  volume: Volume,
-  chosen: VolumeBackup,
-  backup: VolumeBackup,
-): Volume {
+export function withRequested(volume: Volume, chosen: VolumeBackup, backup: VolumeBackup): Volume {
   const all = backupsOf(volume)
   const changed = { ...backup, ...(chosen.manual && { manual: true }) }
   const after = withDestinations(
     volume,
     all.includes(chosen) ? all.with(all.indexOf(chosen), changed) : [...all, changed],
   )
-  requireValidDestinations(tx, after)
+  requireValidDestinations(after)
   return after
 }
 

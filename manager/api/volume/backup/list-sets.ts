@@ -1,15 +1,19 @@
 import type { Caller } from '../../../../proto/service.ts'
 import { messageOf } from '../../../../runtime/errors.ts'
 import { backupSources } from '../../../data/volumes/backup/sources.ts'
-import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { CLUSTER_REPOSITORY } from '../../../../services/backup/repository.ts'
 import { hasHadOtherSettings } from '../../../data/volumes/used-with.ts'
 import type { ControlDeps } from '../../deps.ts'
 import { listVolumeBackups } from './list.ts'
-import { isLatest, type ListedBackup, withOwnData } from './choose-data.ts'
+import {
+  isLatest,
+  type ListedBackup,
+  withOwnData,
+} from '../../../data/volumes/restore/select/data.ts'
 import type { RestoreVolumeRequest, Volume } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { destinationNames } from '../../../../services/model/backup-destinations.ts'
-import { sourcesTogether, sourceVolume } from './source.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { destinationNames } from '../../../../services/backup/destinations.ts'
+import { sourcesTogether, sourceVolume } from '../../../data/volumes/restore/select/source.ts'
 
 /**
  * Lists the backups of a volume, newest first and keyed by volume name. For an in-place restore,

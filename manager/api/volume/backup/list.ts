@@ -3,8 +3,8 @@ import type { Caller } from '../../../../proto/service.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../../../proto/timeouts.ts'
 import { abortAfter } from '../../../../runtime/deadline.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
-import { listLineage } from '../../../../services/model/backup-lineage.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { listLineage } from '../../../../services/backup/lineage.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import { userOf } from '../../../access/principal.ts'
 import { requirePermission } from '../../../access/require.ts'
 import { nodeLister } from '../../../data/volumes/backup/node-lister.ts'
@@ -17,14 +17,15 @@ import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { authorizeRestore, authorizeTarget } from './access.ts'
-import { withOwnData } from './choose-data.ts'
-import { defaultReader } from './reader.ts'
-import { restoreOf } from './reference.ts'
-import { removedSource } from './removed.ts'
-import { sourceVolume } from './source.ts'
+import { authorizeRestore, authorizeTarget } from '../../../data/volumes/backup/access.ts'
+import { withOwnData } from '../../../data/volumes/restore/select/data.ts'
+import { defaultReader } from '../../../data/volumes/restore/select/reader.ts'
+import { restoreOf } from '../../../data/volumes/restore/select/reference.ts'
+import { removedSource } from '../../../data/volumes/restore/select/removed.ts'
+import { sourceVolume } from '../../../data/volumes/restore/select/source.ts'
 import { backupGapWarnings } from '../../../data/volumes/backup/gaps.ts'
-import { backupMode } from '../../../../services/model/backup-mode.ts'
+import { backupMode } from '../../../../services/backup/mode.ts'
+import { withAcceptedRisks } from '../../../../services/backup/inconsistent.ts'
 
 /**
  * Lists the backups of a volume, newest first.
@@ -84,11 +85,9 @@ export async function listVolumeBackups(
     ...failoverWarnings(tx, sourceVolume(tx, request), listed.backups),
   ])
   const isLive = source?.backup && backupMode(source.backup) === 'live'
-  const backups = listed.backups.map(each =>
-    each.torn && isLive ? { ...each, tornAccepted: true } : each,
-  )
+  const backups = withOwnData(listed.backups, source)
   return {
-    backups: withOwnData(backups, source),
+    backups: isLive ? withAcceptedRisks(backups) : backups,
     warnings: [...warnings, ...listed.warnings],
   }
 }

@@ -9,18 +9,18 @@ import {
   type Volume,
 } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { checkObjectName } from '../../../../services/model/names.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
-import { nameOf, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { checkObjectName } from '../../../../services/kinds/names.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
+import { nameOf, nodeName, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import {
   isSetAsideFrom,
   isSetAsideVolume,
   setAsideFrom,
   setAsideOf,
   slotVolumeName,
-} from '../../../../services/model/set-aside.ts'
+} from '../../../../services/data/set-aside.ts'
 import { type Principal, userOf } from '../../../access/principal.ts'
 import { requireHostAccess } from '../../../access/require.ts'
 import { requireNotContainer, requireRenamed } from '../../../data/volumes/set-aside/guards.ts'
@@ -34,12 +34,17 @@ import { volumesOfSlot } from '../../../state/kept-volume-objects.ts'
 import { ownerOf, storedOwner } from '../../../state/owner.ts'
 import { requireUpgraded } from '../../../state/peer-release.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { requireNotRestoring } from '../../../workloads/checkpoints/records.ts'
+import { requireNotRestoring } from '../../../data/checkpoints/records.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { failedPrecondition } from '../../sequence.ts'
-import { authorizeRestore } from './access.ts'
+import { authorizeRestore } from '../../../data/volumes/backup/access.ts'
 import { checkContainers, newVolume, requireVolumeName } from './restore.ts'
-import { otherNode, requireCapable, requireStopped } from './restore-in-place.ts'
+import {
+  mismatchWarning,
+  otherNode,
+  requireCapable,
+  requireStopped,
+} from '../../../relocation/restore/in-place.ts'
+import { backedUpData } from '../../../workloads/stack/backup/data.ts'
 
 interface Restoring {
   readonly request: RestoreVolumeRequest
@@ -182,7 +187,25 @@ function replaceData(
   const [volume = target] = beginRestore(tx, volumes, plan, planOf)
   const others = volumes.slice(1).map(each => `volume ${nameOf(each)} is restored with it`)
   const peers = obstacle ? [obstacle] : runningPeerWarnings(tx, volumes, homeId)
-  return { volume, warnings: [...others, ...peers] }
+  return { volume, warnings: [...others, ...stackWarning(tx, source, volumes), ...peers] }
+}
+
+/** Lists the data of the volumes' stack that stays as it is, whether or not it has backups. */
+function stackWarning(tx: ReadTx, source: Volume, restored: readonly Volume[]): readonly string[] {
+  const owners = new Set(restored.map(each => storedOwner(each)))
+  return [...owners]
+    .flatMap(owner => tx.byName('stack', owner))
+    .flatMap(stack => {
+      const name = nameOf(stack)
+      const checkpoint = stack.checkpoints.find(({ data }) =>
+        data.some(({ copy }) => copy === nameOf(source)),
+      )
+      const command = checkpoint
+        ? `skein stack rollback --checkpoint ${checkpoint.id.slice(0, 8)} ${name}`
+        : ''
+      const volumes = backedUpData(tx, stack, []).volumes.map(({ volume }) => volume)
+      return mismatchWarning(tx, name, volumes, restored, command)
+    })
 }
 
 /** Returns the target first, and then the other volumes of its tasks, including anonymous ones. */

@@ -9,29 +9,33 @@ import type { Caller } from '../../../../proto/service.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { parseTargetReference } from '../../../../services/model/backup-repository.ts'
-import { checkObjectName } from '../../../../services/model/names.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
+import { parseTargetReference } from '../../../../services/backup/repository.ts'
+import { checkObjectName } from '../../../../services/kinds/names.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
 import { userOf } from '../../../access/principal.ts'
 import { recreationWarnings, requireRecreatable } from '../../../data/volumes/container-data.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { volumesTogether } from '../../../data/volumes/together.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { authorizeRestore } from './access.ts'
-import { checkSelected } from './check-selected.ts'
-import { defaultBackups, isLatest, type ListedBackup, restoredData } from './choose-data.ts'
-import { authorizedTarget, copyRequest, copyWarnings } from './copy.ts'
+import { authorizeRestore } from '../../../data/volumes/backup/access.ts'
+import { checkSelected } from '../../../data/volumes/restore/select/check.ts'
+import {
+  defaultBackups,
+  isLatest,
+  type ListedBackup,
+  restoredData,
+} from '../../../data/volumes/restore/select/data.ts'
+import { authorizedTarget, copyRequest, copyWarnings } from '../../../relocation/restore/copy.ts'
 import { checkOtherDestinations, requireCurrentDefault } from './default-source.ts'
 import { listSets } from './list-sets.ts'
-import { defaultReader } from './reader.ts'
-import { restoreOf } from './reference.ts'
-import { removedSource, requireNotRemoved } from './removed.ts'
-import { restoreInPlace } from './restore-in-place.ts'
-import { sourceVolume } from './source.ts'
+import { defaultReader } from '../../../data/volumes/restore/select/reader.ts'
+import { restoreOf } from '../../../data/volumes/restore/select/reference.ts'
+import { removedSource, requireNotRemoved } from '../../../data/volumes/restore/select/removed.ts'
+import { restoreInPlace } from '../../../relocation/restore/in-place.ts'
+import { sourceVolume } from '../../../data/volumes/restore/select/source.ts'
 
 /** The volume names that Docker Engine accepts. */
 const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{1,254}$/
@@ -79,7 +83,7 @@ export async function restoreVolume(
       nowMs,
     )
     const replaced = request.name === '' ? (source ?? existing) : target
-    const select = () => withSnapshot(tx, restore, listed.get(restore.volume), source, id)
+    const select = () => withSnapshot(restore, listed.get(restore.volume), source, id)
     const mayView = (stack: string): boolean => deps.permits?.('view', stack) ?? true
     const selection = { request, source, backups: listed.get(restore.volume) ?? [], mayView }
     if (!replaced) {
@@ -152,7 +156,6 @@ function authorizedSource(
 
 /** Selects the backup for a new volume. */
 function withSnapshot(
-  tx: ReadTx,
   restore: VolumeRestore,
   listed: readonly ListedBackup[] | undefined,
   source: Volume | undefined,
@@ -160,7 +163,6 @@ function withSnapshot(
 ): VolumeRestore {
   const [latest] = listed && isLatest(restore) ? defaultBackups(restore.volume, listed, source) : []
   const selected = { ...restore, ...(latest && { snapshot: latest.id, holderId: latest.holderId }) }
-  if (!mayWrite(tx, 'dataIds')) return selected
   return { ...selected, ...restoredData(restore, selected.snapshot, listed, newDataId) }
 }
 

@@ -1,10 +1,10 @@
 // Warnings about a new backup destination.
 import type { Node } from '../../../../proto/index.ts'
-import { hasOwnPassword } from '../../../../services/model/backup-password.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
+import { hasOwnPassword } from '../../../../services/backup/password.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import { probeStorage } from '../../../data/volumes/backup/probe.ts'
 import type { ControlDeps } from '../../deps.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
 
 /** Maximum number of nodes to probe. A sample is enough for a warning. */
 const PROBED_MAX = 16

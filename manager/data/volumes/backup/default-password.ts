@@ -4,25 +4,22 @@
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { hasCode, StatusError } from '../../../../runtime/errors.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
-import { REPOSITORY } from '../../../../services/fields/objects.ts'
+import { REPOSITORY } from '../../../../services/permissions/objects.ts'
 import {
   backupsOf,
   destinationName,
   isStackOnly,
-} from '../../../../services/model/backup-destinations.ts'
-import { lineageOf } from '../../../../services/model/backup-lineage.ts'
+} from '../../../../services/backup/destinations.ts'
+import { lineageOf } from '../../../../services/backup/lineage.ts'
 import {
   DEFAULT_PASSWORD,
   hasOwnPassword,
   lacksPassword,
   OWN_PASSWORD,
-} from '../../../../services/model/backup-password.ts'
-import {
-  destinationOf,
-  parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
-import { displayName, nameOf } from '../../../../services/model/object-names.ts'
-import { backupSubject } from '../../../../services/model/stack-backup.ts'
+} from '../../../../services/backup/password.ts'
+import { destinationOf, parseTargetReference } from '../../../../services/backup/repository.ts'
+import { displayName, nameOf } from '../../../../services/kinds/object-names.ts'
+import { backupSubject } from '../../../../services/backup/stack-backup.ts'
 import type { Finding } from '../../../../services/status/problem.ts'
 import { ROTATION } from '../../../access/backup-password.ts'
 import type { ReadTx } from '../../../state/store/types.ts'

@@ -7,13 +7,11 @@ import {
   destinationNames,
   isStackOnly,
   MAX_DESTINATIONS,
-} from '../../../../services/model/backup-destinations.ts'
-import { requireFeature } from '../../../state/store/log-format.ts'
-import type { ReadTx } from '../../../state/store/types.ts'
-import { backupSubject } from '../../../../services/model/stack-backup.ts'
+} from '../../../../services/backup/destinations.ts'
+import { backupSubject } from '../../../../services/backup/stack-backup.ts'
 
-/** @throws StatusError InvalidArgument, or FailedPrecondition during an upgrade */
-export function requireValidDestinations(tx: ReadTx, volume: Volume): void {
+/** @throws StatusError InvalidArgument */
+export function requireValidDestinations(volume: Volume): void {
   const names = destinationNames(volume)
   if (names.length < 2) return
   const what = backupSubject(volume)
@@ -25,7 +23,6 @@ export function requireValidDestinations(tx: ReadTx, volume: Volume): void {
       'InvalidArgument',
       `${what} has too many backup destinations (limit ${MAX_DESTINATIONS}); remove one first`,
     )
-  requireFeature(tx, 'backupDestinations', `${what}: several backup destinations`)
 }
 
 /** Returns the names of the destinations that had a schedule and have been removed. */

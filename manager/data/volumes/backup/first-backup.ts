@@ -1,10 +1,10 @@
 // A deploy can schedule backups for a volume that is still empty. The first backup is delayed until
 // the volume has data.
 import { TaskState, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isStackOnly } from '../../../../services/model/backup-destinations.ts'
+import { isStackOnly } from '../../../../services/backup/destinations.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { tasksUsing } from '../users.ts'
 import { waitingRequests } from './requests.ts'

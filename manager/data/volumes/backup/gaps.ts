@@ -1,28 +1,18 @@
 // A backup reads one volume, so it lacks whatever a container mounts inside that volume's target.
 // An image's VOLUME does that without appearing in the compose file.
-import { make } from '../../../../proto/codec.ts'
-import {
-  type Mount,
-  MountType,
-  type Service,
-  type Task,
-  v1,
-  type Volume,
-} from '../../../../proto/index.ts'
+import type { Service, Task, Volume } from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
-import { fromBody, objectOf } from '../../../../services/docker/containers/run-body.ts'
-import { runMounts } from '../../../../services/docker/containers/run-volumes.ts'
-import { PATH_LABEL, volumeOfMount } from '../../../../services/model/bound-volume.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
-import { isSystemPath, isWithin, normalPath } from '../../../../services/model/host-path.ts'
-import { isAnonymousMount, isScratchTarget } from '../../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isScratchMount } from '../../../../services/model/scratch-mount.ts'
-import { isDesired, isJobTask, isStandalone, taskName } from '../../../../services/model/task.ts'
-import { isRemote } from '../../../../services/model/volume-driver.ts'
+import { claimsOfSpec, type DataClaim, isDeclaredVolume } from '../../../../services/data/claims.ts'
+import { claimsOf, withAnonymousClaims } from '../../../../services/data/task-claims.ts'
+import { PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
+import { isSystemPath, isWithin, normalPath } from '../../../../services/data/host-path.ts'
+import { hasExplicitMount, isScratchTarget } from '../../../../services/data/kept-volumes.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isScratchMount } from '../../../../services/data/scratch-mount.ts'
+import { isDesired, isJobTask, isStandalone, taskName } from '../../../../services/task/task.ts'
 import { type BackupGap, backupGapText } from '../../../../services/status/backups.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { expandedMounts } from '../mounted.ts'
 import { homeNodeIds } from '../restore/state.ts'
 import { backupSet, perDestination } from './set.ts'
 
@@ -31,9 +21,7 @@ interface MountUser {
   readonly kind: 'service' | 'container'
   readonly name: string
   readonly stack: string
-  readonly mounts: readonly Mount[]
-  /** The names of its anonymous volumes by target, or '' for those that do not exist yet. */
-  readonly anonymous: Readonly<Record<string, string>>
+  readonly claims: readonly DataClaim[]
 }
 
 /** Returns the gaps in the containers that use the volume now, or will when their stack starts. */
@@ -63,13 +51,15 @@ export function plannedBackupGaps(
 ): readonly BackupGap[] {
   if (!volume.backup) return []
   const kept = service.keptVolumes?.slots[0]?.volumes ?? {}
-  const targets = imageTargets ?? Object.keys(kept)
+  const spec = service.spec?.task
+  const anonymous = (imageTargets ?? Object.keys(kept))
+    .filter(target => !hasExplicitMount(spec, target))
+    .map(target => [target, kept[target] ?? ''] as const)
   return gapsOf(tx, volume, {
     kind: 'service',
     name: nameOf(service),
     stack: service.spec?.annotations?.labels[STACK_LABEL] ?? '',
-    mounts: service.spec?.task?.container?.mounts ?? [],
-    anonymous: Object.fromEntries(targets.map(target => [target, kept[target] ?? ''])),
+    claims: withAnonymousClaims(claimsOfSpec(spec), Object.fromEntries(anonymous)),
   })
 }
 
@@ -78,56 +68,47 @@ function isOfStopped(tx: ReadTx, { serviceId }: Task): boolean {
 }
 
 function ofTask(task: Task): MountUser {
-  const { status, storage, engine, serviceName, serviceLabels } = task
-  const anonymous = status?.anonymousVolumes?.names ?? storage?.inheritedVolumes ?? {}
-  if (!engine) {
-    const stack = serviceLabels[STACK_LABEL] ?? ''
-    return { kind: 'service', name: serviceName, stack, mounts: expandedMounts(task), anonymous }
-  }
-  const given = fromBody(engine.config, [], body => runMounts(objectOf(body, 'HostConfig')))
-  const mounts = given.map(mount => make(v1.Mount, mount))
-  return { kind: 'container', name: taskName(task), stack: '', mounts, anonymous }
+  const claims = claimsOf(task)
+  if (task.engine) return { kind: 'container', name: taskName(task), stack: '', claims }
+  const stack = task.serviceLabels[STACK_LABEL] ?? ''
+  return { kind: 'service', name: task.serviceName, stack, claims }
 }
 
 function gapsOf(tx: ReadTx, volume: Volume, user: MountUser): readonly BackupGap[] {
   // A stack's backups include all of its volumes, and its plan lists what they leave out.
   if (tx.byName('stack', user.stack)[0]?.backupSettings?.backup?.everyMs) return []
-  const own = user.mounts.filter(mount => isMountOf(volume, mount))
-  const outer = own.filter(({ readOnly }) => !readOnly).map(({ target }) => normalPath(target))
+  const own = user.claims.filter(claim => isClaimOf(volume, claim))
+  const outer = own.filter(({ writes }) => writes).map(({ mount }) => normalPath(mount.target))
   if (outer.length === 0) return []
-  const listed = new Set(user.mounts.map(({ target }) => normalPath(target)))
-  const ofImage = Object.keys(user.anonymous)
-    .filter(target => !listed.has(target))
-    .map(target => make(v1.Mount, { type: MountType.VOLUME, target }))
-  return [...user.mounts, ...ofImage]
-    .filter(
-      mount => !own.includes(mount) && storesData(mount) && !isScratchMount(tx, user.stack, mount),
-    )
-    .filter(mount => outer.some(target => isWithin(normalPath(mount.target), target)))
-    .flatMap(mount => gapAt(tx, volume, user, mount) ?? [])
+  return user.claims
+    .filter(claim => !own.includes(claim) && storesData(claim))
+    .filter(({ mount }) => !isScratchMount(tx, user.stack, mount))
+    .filter(({ mount }) => outer.some(target => isWithin(normalPath(mount.target), target)))
+    .flatMap(claim => gapAt(tx, volume, user, claim) ?? [])
 }
 
-function isMountOf(volume: Volume, mount: Mount): boolean {
-  const name = volumeOfMount(mount)?.name
-  if (name !== undefined) return name === nameOf(volume)
+function isClaimOf(volume: Volume, claim: DataClaim): boolean {
+  if (isDeclaredVolume(claim)) return claim.name === nameOf(volume)
   const { directory } = volume
-  if (!directory || mount.type !== MountType.BIND) return false
-  return isWithin(normalPath(mount.source), directory.path)
+  return claim.kind === 'path' && !!directory && isWithin(claim.path, directory.path)
 }
 
-function storesData({ type, source, target, readOnly, volumeOptions }: Mount): boolean {
-  if (readOnly || isScratchTarget(normalPath(target))) return false
-  if (type === MountType.VOLUME) return volumeOptions['type'] !== 'tmpfs'
-  return type === MountType.BIND && !isSystemPath(normalPath(source))
+function storesData({ path, writes, mount }: DataClaim): boolean {
+  if (!writes || isScratchTarget(normalPath(mount.target))) return false
+  return path === '' ? mount.volumeOptions['type'] !== 'tmpfs' : !isSystemPath(path)
 }
 
-function gapAt(tx: ReadTx, volume: Volume, user: MountUser, mount: Mount): BackupGap | undefined {
-  const target = normalPath(mount.target)
-  const isAnonymous = isAnonymousMount(mount)
-  const name = isAnonymous ? (user.anonymous[target] ?? '') : volumeOfMount(mount)?.name
+function gapAt(
+  tx: ReadTx,
+  volume: Volume,
+  user: MountUser,
+  claim: DataClaim,
+): BackupGap | undefined {
+  const { kind, name, path } = claim
+  const target = normalPath(claim.mount.target)
   const inner =
-    name === undefined
-      ? tx.list('volume').find(each => isMountOf(each, mount))
+    kind === 'path'
+      ? tx.list('volume').find(each => isClaimOf(each, claim))
       : tx.byName('volume', name)[0]
   const gap = (what: string, remedy: string, isUnprotected = false): BackupGap => ({
     omitted: `${target}, where ${user.kind} ${user.name} has ${what}`,
@@ -140,14 +121,13 @@ function gapAt(tx: ReadTx, volume: Volume, user: MountUser, mount: Mount): Backu
     const remedy = 'to back both up at the same instant, give them one destination and interval'
     return gap(`volume ${nameOf(inner)}`, remedy)
   }
-  if (isAnonymous)
-    return gap('an anonymous volume', anonymousRemedy(volume, user, target, name ?? ''), true)
-  if (isRemote(mount.volumeDriver, mount.volumeOptions))
-    return gap(`volume ${name}`, 'back it up on the server that stores it')
-  const source = name ?? normalPath(mount.source)
+  if (kind === 'anonymous')
+    return gap('an anonymous volume', anonymousRemedy(volume, user, target, name), true)
+  if (claim.isRemote) return gap(`volume ${name}`, 'back it up on the server that stores it')
+  const source = name || path
   const remedy = `to back that up too, run: skein volume backup ${shellQuote(source)} --to DESTINATION --every INTERVAL`
   // An absolute path belongs to the host, and is often only a configuration file.
-  return name === undefined ? gap(source, remedy) : gap(`volume ${name}`, remedy, true)
+  return kind === 'path' ? gap(source, remedy) : gap(`volume ${name}`, remedy, true)
 }
 
 function anonymousRemedy(volume: Volume, user: MountUser, target: string, inner: string): string {

@@ -1,13 +1,13 @@
 // A backup interrupts only one member of a group at a time.
 import type { Task, Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { groupObstacle, groupsOfTasks } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { tasksUsing } from '../users.ts'
 import { runKey, type SetMember, type SetMembers } from './set.ts'
-import { pausesIfNeeded } from '../../../../services/model/backup-mode.ts'
-import { storedWaitText, waitText, waitToStore } from '../../../../services/model/wait.ts'
+import { pausesIfNeeded } from '../../../../services/backup/mode.ts'
+import { storedWaitText, waitText, waitToStore } from '../../../../services/wait/wait.ts'
 
 /** After this wait, the backup fails, so that users learn why they have none. */
 const WAIT_LIMIT_MS = 5 * 60_000

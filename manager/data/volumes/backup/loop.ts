@@ -1,13 +1,13 @@
 import { TaskState, type VolumeBackup } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { RESOURCE_LIMITS } from '../../../../runtime/resource-limits.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
 import {
   type LeaderOperation,
   type OperationPlan,
   OperationRunner,
-} from '../../../loops/operations.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
+} from '../../../controller/operations.ts'
+import type { LoopWriter } from '../../../controller/writer.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { NodeLoopDeps } from '../node-orders.ts'
 import { isScheduleSuspended } from '../restore/state.ts'
@@ -133,11 +133,7 @@ export function volumeBackups(
       ),
     )
     const keysOf = (set: SetMembers): readonly string[] =>
-      store.view(tx => [
-        ...set.map(member => exclusionKey(tx, member)),
-        ...groupKeys(tx, set),
-        ...smallNodeKeys(tx, set),
-      ])
+      store.view(tx => [...set.map(exclusionKey), ...groupKeys(tx, set), ...smallNodeKeys(tx, set)])
     const isSecondary = (set: SetMembers): boolean =>
       store.view(tx => !set.some(member => isDefaultRun(tx, member)))
     const busy = new Set(wanted.flatMap(keysOf))

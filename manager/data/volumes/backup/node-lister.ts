@@ -1,9 +1,6 @@
 import { make } from '../../../../proto/codec.ts'
 import { type BackupOrder, v1 } from '../../../../proto/index.ts'
-import type {
-  ListRepository,
-  RepositoryListing,
-} from '../../../../services/model/backup-lineage.ts'
+import type { ListRepository, RepositoryListing } from '../../../../services/backup/lineage.ts'
 import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
 import { orderNode } from '../node-orders.ts'
 

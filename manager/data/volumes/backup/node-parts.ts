@@ -1,10 +1,9 @@
 // Divides a backup set among the nodes that have its volumes, and builds each node's request.
 import type { BackupOrder, VolumeOrder } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import type { OperationContext } from '../../../loops/operations.ts'
-import { predatesRelease06 } from '../../../state/earlier-manager.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import type { OperationContext } from '../../../controller/operations.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { type BackupDestination, withDestination } from '../holders/first-holder.ts'
@@ -13,7 +12,7 @@ import { tasksUsingAny } from '../users.ts'
 import { backupHome } from './home.ts'
 import { backupOrder } from './order.ts'
 import { isDefaultRun, type SetMember, type SetMembers } from './set.ts'
-import { isStackRun } from '../../../../services/model/stack-backup.ts'
+import { isStackRun } from '../../../../services/backup/stack-backup.ts'
 
 /** The volumes of a set that are on one node. */
 export interface NodePart {
@@ -40,14 +39,10 @@ export function nodeParts(tx: ReadTx, members: SetMembers): readonly NodePart[] 
 /** Failing early spares the other nodes a read, and frees their volumes for their own schedules. */
 function requireAvailable(tx: ReadTx, { nodeId, volumes: [volume] }: NodePart): void {
   const node = tx.get('node', nodeId)
-  const isLost = !node || isLostNode(node)
-  if (!isLost && !predatesRelease06(node)) return
-  const problem = isLost
-    ? 'is down; bring it back, or restore or exclude the volume'
-    : 'runs a release before 0.6; upgrade it'
+  if (node && !isLostNode(node)) return
   throw new StatusError(
     'FailedPrecondition',
-    `the stack is backed up as a whole, and volume ${nameOf('volume', volume)} is on ${nodeNameOf(tx, nodeId)}, which ${problem}`,
+    `the stack is backed up as a whole, and volume ${nameOf('volume', volume)} is on ${nodeNameOf(tx, nodeId)}, which is down; bring it back, or restore or exclude the volume`,
   )
 }
 

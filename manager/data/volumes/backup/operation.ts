@@ -1,7 +1,7 @@
 import { BackupPhase } from '../../../../proto/index.ts'
 import { messageOf, StatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
+import type { LeaderOperation, OperationContext } from '../../../controller/operations.ts'
 import { incrementCounter } from '../../../metrics/instruments.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { Tx } from '../../../state/store/types.ts'
@@ -21,7 +21,7 @@ import {
 import { afterRun, type BackupRunSummary, withSnapshot } from './schedule.ts'
 import { isCurrent, runKey, type SetMember, type SetMembers, storedRun, updateRun } from './set.ts'
 import { sleep } from '../../../../runtime/clock.ts'
-import { isStackRun, stackSetId } from '../../../../services/model/stack-backup.ts'
+import { isStackRun, stackSetId } from '../../../../services/backup/stack-backup.ts'
 
 /** How long to retry an unreachable node before the backup fails. */
 const RETRY_TIMEOUT_MS = 120_000
@@ -76,8 +76,7 @@ export function backupOperation(
     },
     retryInMs(error) {
       if (!isTransient(error)) return undefined
-      const sinceMs = interruptions.get(key) ?? clock.monotonic()
-      interruptions.set(key, sinceMs)
+      const sinceMs = interruptions.getOrInsertComputed(key, () => clock.monotonic())
       if (clock.now() < requestedAtMs + RETRY_TIMEOUT_MS) return RETRY_MS
       // Do not repeat a pause that timed out, or keep stopped tasks waiting for another attempt.
       const holdsTasks = store.view(tx =>

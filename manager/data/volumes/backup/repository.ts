@@ -9,12 +9,12 @@ import {
   locationOf,
   parseTargetReference,
   type TargetReference,
-} from '../../../../services/model/backup-repository.ts'
-import { matches } from '../../../../services/model/permissions.ts'
+} from '../../../../services/backup/repository.ts'
+import { matches } from '../../../../services/permissions/permissions.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { environmentFrom } from './secret-environment.ts'
-import { lineageOf } from '../../../../services/model/backup-lineage.ts'
-import { disabledInDrill, isDrill } from '../../../../services/model/drill.ts'
+import { lineageOf } from '../../../../services/backup/lineage.ts'
+import { disabledInDrill, isDrill } from '../../../../services/node/drill.ts'
 
 /** Stack and volume names are used as directory names, so they must not allow path traversal. */
 const DIRECTORY = /^[a-zA-Z0-9][\w.-]{0,254}$/

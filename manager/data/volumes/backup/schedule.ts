@@ -1,5 +1,5 @@
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
-import type { OperationOutcome } from '../../../loops/operations.ts'
+import type { OperationOutcome } from '../../../controller/operations.ts'
 import { withVerification } from '../holders/damage.ts'
 import { withHolder } from '../holders/records.ts'
 import { endRun, runningExtra, startNextRequest } from './requests.ts'

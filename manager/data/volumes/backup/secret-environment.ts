@@ -1,5 +1,5 @@
 import { StatusError } from '../../../../runtime/errors.ts'
-import { environmentOf } from '../../../../services/model/backup-repository.ts'
+import { environmentOf } from '../../../../services/backup/repository.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /**

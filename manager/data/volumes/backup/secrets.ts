@@ -1,7 +1,7 @@
 import type { VolumeBackup } from '../../../../proto/index.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { backupsOf } from '../../../../services/model/backup-destinations.ts'
+import { backupsOf } from '../../../../services/backup/destinations.ts'
 
 /**
  * Returns the IDs of the secrets that backups need, each mapped to a description such as "the

@@ -2,27 +2,23 @@
 // and schedule, or all volumes of a stack (stack-set.ts). They are captured at the same point in
 // time, and their results are stored in one transaction.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { supports } from '../../../../proto/log-format.ts'
-import { isSmallHost } from '../../../../services/model/small-host.ts'
+import { isSmallHost } from '../../../../services/backup/small-host.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { mayLackRepository } from './default-password.ts'
 import { runningExtra, runSettings } from './requests.ts'
-import {
-  CLUSTER_REPOSITORY,
-  parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
+import { CLUSTER_REPOSITORY, parseTargetReference } from '../../../../services/backup/repository.ts'
 import {
   backupsOf,
   defaultBackup,
   isStackOnly,
   mapBackups,
   narrowedTo,
-} from '../../../../services/model/backup-destinations.ts'
+} from '../../../../services/backup/destinations.ts'
 import { hasPendingCleanup, isScheduleSuspended, homeNodeIds } from '../restore/state.ts'
 import { volumesTogether } from '../together.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { isStackRun } from '../../../../services/model/stack-backup.ts'
+import { isStackRun } from '../../../../services/backup/stack-backup.ts'
 import { otherStackMembers, withStackMode, withStackRun } from './stack-set.ts'
 
 /** A volume, narrowed to one destination or to the settings of its current run there. */
@@ -76,7 +72,7 @@ export function readySet(
     if (isOfStack ? isScheduleSuspended(each) : isStackRun(each.backup)) return undefined
     // A volume that is being moved is backed up after the move completes.
     if (each.move || each.restoringStack || hasPendingCleanup(each)) return undefined
-    if (busy.has(exclusionKey(tx, member))) return undefined
+    if (busy.has(exclusionKey(member))) return undefined
     if (each !== volume && runningExtra(each.backup)) return undefined
     members.push(member)
   }
@@ -84,14 +80,9 @@ export function readySet(
   return first && [first, ...others]
 }
 
-/**
- * Backups with the same key do not run concurrently. An agent from an earlier release would cancel
- * a volume's backup to one destination when it receives a request for another.
- */
-export function exclusionKey(tx: ReadTx, member: SetMember): string {
-  const node = tx.get('node', homeNodeIds(member)[0] ?? '')
-  const isConcurrent = supports(node?.description, 'backupDestinations')
-  return isConcurrent ? `${member.id} ${member.backup.repository}` : member.id
+/** Backups with the same key do not run concurrently. */
+export function exclusionKey({ id, backup }: SetMember): string {
+  return `${id} ${backup.repository}`
 }
 
 /**

@@ -2,11 +2,8 @@
 import { make } from '../../../../proto/codec.ts'
 import { type BackupUpdate, v1, type VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { MAX_BACKUP_COPIES } from '../../../../services/model/backup-holders.ts'
-import {
-  CLUSTER_REPOSITORY,
-  parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
+import { MAX_BACKUP_COPIES } from '../../../../services/backup/holders.ts'
+import { CLUSTER_REPOSITORY, parseTargetReference } from '../../../../services/backup/repository.ts'
 import { HELD_RETENTION, specifiedRetention } from './retention.ts'
 
 /** Minimum backup interval. With a shorter interval, backups would overlap. */

@@ -1,16 +1,16 @@
 // Backups read a volume on one node, so a change that would give it data on a second is rejected.
 import type { Service, Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { backupsOf } from '../../../../services/model/backup-destinations.ts'
-import { referenceTo } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { maxReplicas } from '../../../../services/model/service.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { backupsOf } from '../../../../services/backup/destinations.ts'
+import { referenceTo } from '../../../../services/node/node.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../../../services/service/service.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { homeOf } from '../home.ts'
-import { declaredSharing, serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from '../restore/state.ts'
-import { hasOwnSchedule } from '../../../../services/model/stack-backup.ts'
+import { hasOwnSchedule } from '../../../../services/backup/stack-backup.ts'
+import { slotHome } from '../slot-home.ts'
 
 /**
  * Checks services that have just been written. A service that gains neither replicas nor volumes
@@ -48,13 +48,8 @@ export function checkBackedUpVolumes(
 export function canSplit(tx: ReadTx, volume: Volume, service: Service): boolean {
   const slots = replicasOf(service)
   if (slots < 2 || volume.copies.filter(({ unclaimed }) => !unclaimed).length >= slots) return false
-  const isAlone = !tx
-    .list('service')
-    .some(other => other.id !== service.id && serviceVolumes(other.spec).includes(nameOf(volume)))
-  const owner = `${nameOf(service)}.0`
-  const shared = declaredSharing(service.spec?.task, nameOf(volume))
-  const home = homeOf(volume, { owner, kind: 'slot', slots, isAlone, shared })
-  if (home.owner !== owner || home.nodeIds.length > 0) return false
+  const home = slotHome(tx, service, nameOf(volume), { slot: 0, volume })
+  if (home.owner !== `${nameOf(service)}.0` || home.nodeIds.length > 0) return false
   const eligible = tx.list('node').filter(node => nodeMatches(service, node))
   return new Set([...homeNodeIds(volume), ...eligible.map(({ id }) => id)]).size > 1
 }

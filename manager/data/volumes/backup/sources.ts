@@ -1,12 +1,9 @@
 // Determines where the latest good backup of a volume can be restored from, and which nodes can
 // read it.
-import type { BackupHolder, Volume, VolumeBackup } from '../../../../proto/index.ts'
+import type { BackupHolder, Volume } from '../../../../proto/index.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import {
-  CLUSTER_REPOSITORY,
-  parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
+import { CLUSTER_REPOSITORY, parseTargetReference } from '../../../../services/backup/repository.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
 
 export interface BackupSource {
   /**
@@ -40,17 +37,9 @@ export function backupSources(tx: ReadTx, { backup, copies }: Volume): readonly 
   // A directory can only be read by the node that has the volume.
   const onlyOnNodeId = isDirectory(tx, backup.repository) ? (copies[0]?.nodeId ?? '') : ''
   if (onlyOnNodeId !== '' && !isServed(onlyOnNodeId)) return []
-  const [snapshot, { setId, torn }] = [recordedSnapshot(backup), backup]
+  const { snapshot, setId, torn } = backup
   const capturedAtMs = backup.capturedAtMs || backup.succeededAtMs
   return [{ holderId: '', snapshot, setId, capturedAtMs, ...(torn && { torn }) }]
-}
-
-/**
- * Records written by release 0.2 have no set ID and may be outdated after a cluster restore, so
- * they resolve to the latest snapshot.
- */
-export function recordedSnapshot({ snapshot, setId }: VolumeBackup): string {
-  return setId === '' ? 'latest' : snapshot
 }
 
 function sourceOf({ nodeId, snapshot, setId, capturedAtMs, torn }: BackupHolder): BackupSource {

@@ -6,8 +6,8 @@ import {
   destinationName,
   findDestination,
   narrowedTo,
-} from '../../../../services/model/backup-destinations.ts'
-import { isStackRun, settingsVolume } from '../../../../services/model/stack-backup.ts'
+} from '../../../../services/backup/destinations.ts'
+import { isStackRun, settingsVolume } from '../../../../services/backup/stack-backup.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 type Member = Volume & { readonly backup: VolumeBackup }

@@ -1,7 +1,7 @@
 // Recognizes the volumes of stopped stacks, which have no writer and no task that waits for them.
 import type { Volume } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isRunningAsDesired } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isRunningAsDesired } from '../../../../services/task/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { waitingRequests } from './requests.ts'
 import { tasksThatUsed, volumeUses } from '../users.ts'

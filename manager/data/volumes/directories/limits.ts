@@ -1,40 +1,31 @@
 // The operations that are not possible while a volume's data is in the user's directory.
-import { type Node, type Task, type Volume, type VolumeBackup } from '../../../../proto/index.ts'
-import { supports } from '../../../../proto/log-format.ts'
+import type { Task, Volume, VolumeBackup } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { boundDirectory, withoutBindVolumes } from '../../../../services/model/bound-volume.ts'
+import { claimsOf } from '../../../../services/data/task-claims.ts'
+import { boundDirectory } from '../../../../services/data/bound-volume.ts'
 import {
   type BoundPath,
+  boundPaths,
   isWithin,
   normalPath,
-  boundPaths,
-} from '../../../../services/model/host-path.ts'
-import { fromBody, objectOf } from '../../../../services/docker/containers/run-body.ts'
-import { runBinds } from '../../../../services/docker/containers/run-binds.ts'
+  pathsOverlap,
+} from '../../../../services/data/host-path.ts'
 import { requireNotContainer, requireRenamed } from '../set-aside/guards.ts'
-import { expandedMounts } from '../mounted.ts'
-import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
-import { isTerminal, observedState, taskName } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isTerminal, observedState, taskName } from '../../../../services/task/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
 
-/** Returns the reason why the node cannot work with the volume, or ''. */
-export function releaseObstacle(volume: Volume, node: Node | undefined): string {
-  if (!volume.directory || !node) return ''
-  if (supports(node.description, 'directoryVolumes')) return ''
-  return `${nodeName(node)} runs a version of Skein that cannot use ${volume.directory.path} as a volume; upgrade the node`
-}
-
-/** Returns the reason why a move or restore cannot put the volume's data on the node, or ''. */
-export function relocationObstacle(tx: ReadTx, volume: Volume, to: Node | undefined): string {
+/** Returns the reason why a move or restore cannot relocate the volume's data, or ''. */
+export function relocationObstacle(tx: ReadTx, volume: Volume): string {
   const { directory } = volume
   if (!directory) return ''
   const name = nameOf(volume)
   if (directory.backupOnly)
     return `volume ${name} is the absolute path ${directory.path}, which Skein never moves or replaces; to get a copy of its data, run: skein volume restore ${name} --as NAME`
   const user = isLostNode(tx.get('node', directory.nodeId)) ? undefined : otherUser(tx, volume)
-  if (!user) return releaseObstacle(volume, to)
+  if (!user) return ''
   return `${taskName(user)} mounts ${directory.path} as a host path, and would keep using the old files of volume ${name}; remove that mount first`
 }
 
@@ -49,8 +40,6 @@ export function requireDirectoryBackup(
   const reject = (problem: string): never => {
     throw new StatusError('FailedPrecondition', `volume ${nameOf(volume)}: ${problem}`)
   }
-  const obstacle = releaseObstacle(volume, tx.get('node', directory.nodeId))
-  if (obstacle !== '') reject(obstacle)
   if (repository.startsWith('/') && isWithin(normalPath(repository), directory.path))
     reject(`the backup destination is inside ${directory.path}; choose another destination`)
   if (stop && (directory.backupOnly || otherUser(tx, volume)?.serviceId))
@@ -77,8 +66,8 @@ export function requireEngineVolume(tx: ReadTx, name: string): void {
 export function bindsWithin(task: Task, volume: Volume): readonly BoundPath[] {
   const directory = boundDirectory(volume)
   if (directory === undefined) return []
-  const plain = { ...task, spec: task.spec && withoutBindVolumes(task.spec) }
-  return hostPathsOf(plain).filter(({ path }) => isWithin(path, directory))
+  const binds = claimsOf(task).map(({ mount }) => ({ ...mount, bindVolume: '' }))
+  return boundPaths(binds).filter(({ path }) => isWithin(path, directory))
 }
 
 /**
@@ -90,16 +79,8 @@ function otherUser(tx: ReadTx, { directory, spec }: Volume): Task | undefined {
   return tx.tasksOnNode(directory.nodeId).find(task => {
     if (isTerminal(observedState(task))) return false
     const isOfStack = task.serviceLabels[STACK_LABEL] === spec?.annotations?.labels[STACK_LABEL]
-    return hostPathsOf(task).some(
-      ({ path, writes }) =>
-        isWithin(path, directory.path) || ((writes || isOfStack) && isWithin(directory.path, path)),
+    return boundPaths(claimsOf(task).map(({ mount }) => mount)).some(({ path, writes }) =>
+      writes || isOfStack ? pathsOverlap(path, directory.path) : isWithin(path, directory.path),
     )
   })
-}
-
-function hostPathsOf(task: Task): readonly BoundPath[] {
-  if (!task.engine) return boundPaths(expandedMounts(task))
-  return fromBody(task.engine.config, [], body =>
-    boundPaths(runBinds(objectOf(body, 'HostConfig'))),
-  )
 }

@@ -13,18 +13,19 @@ import {
   VolumeLocality,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
 import {
   boundDirectory,
   directoryOn,
   volumeOfMount,
   withBindVolumes,
-} from '../../../../services/model/bound-volume.ts'
-import { isSystemPath, isWithin, normalPath } from '../../../../services/model/host-path.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { FILE_LABEL } from '../../../../services/model/project-path.ts'
-import { isGlobal } from '../../../../services/model/service.ts'
+} from '../../../../services/data/bound-volume.ts'
+import { isSystemPath, isWithin, normalPath } from '../../../../services/data/host-path.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { FILE_LABEL } from '../../../../services/project/project-path.ts'
+import { isGlobal } from '../../../../services/service/service.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { mapRetainedSpecs } from '../../../../services/model/working-revision.ts'
+import { mapRetainedSpecs } from '../../../../services/release/working-revision.ts'
 
 /** Returns the volumes for the relative paths that the stack has bound on a node. */
 export function directoriesOf(tx: ReadTx, stack: string | undefined): readonly Volume[] {
@@ -72,8 +73,8 @@ export function volumeOfBind(tx: ReadTx, mount: Mount): Volume | undefined {
 
 /** Sets TaskStorage.unboundVolumes, in the transaction that assigns the task to the node. */
 export function withUnboundVolumes(tx: ReadTx, task: Task, nodeId: string): Task {
-  const names = (task.spec?.container?.mounts ?? [])
-    .flatMap(mount => volumeOfBind(tx, mount) ?? [])
+  const names = claimsOfSpec(task.spec)
+    .flatMap(({ mount }) => volumeOfBind(tx, mount) ?? [])
     .filter(volume => directoryOn(volume, nodeId) === undefined)
     .map(nameOf)
   if (names.length === 0) return task
@@ -95,9 +96,7 @@ export function withHostDirectories(tx: ReadTx, spec: ServiceSpec): ServiceSpec 
 export function volumeWritability(tx: ReadTx): ReadonlyMap<string, boolean> {
   const written = new Map<string, boolean>()
   for (const { spec } of tx.list('service'))
-    for (const mount of spec?.task?.container?.mounts ?? []) {
-      const name = volumeOfMount(mount)?.name
-      if (name && !written.get(name)) written.set(name, !mount.readOnly)
-    }
+    for (const { name, writes } of claimsOfSpec(spec?.task))
+      if (name && !written.get(name)) written.set(name, writes)
   return written
 }

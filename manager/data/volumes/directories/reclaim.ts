@@ -1,12 +1,10 @@
 // A host that was removed and has joined as a new node still has the directories of its old node.
 import { type Node, v1, type Volume } from '../../../../proto/index.ts'
-import { StatusError } from '../../../../runtime/errors.ts'
-import { isWithin } from '../../../../services/model/host-path.ts'
+import { isWithin } from '../../../../services/data/host-path.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { findMark } from '../marks.ts'
 import { tasksUsing } from '../users.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { releaseObstacle } from './limits.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 
 const { CONTENT, EMPTY } = v1.PathCopy.State
 
@@ -31,8 +29,6 @@ export function reclaimDirectory(tx: Tx, volume: Volume, node: Node): boolean {
   const found = tx.get('path', directory.path)?.copies.find(({ nodeId }) => nodeId === node.id)
   const isPresent = found?.state === CONTENT || (found?.state === EMPTY && volume.marks.length > 0)
   if (!isPresent || found.users.length > 0) return false
-  const obstacle = releaseObstacle(volume, node)
-  if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
   const reassigned = <T extends { readonly nodeId: string }>(all: readonly T[]): readonly T[] =>
     all.some(({ nodeId }) => nodeId === directory.nodeId)
       ? all

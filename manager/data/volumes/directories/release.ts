@@ -7,11 +7,12 @@ import {
   type Volume,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { boundPaths, isWithin } from '../../../../services/model/host-path.ts'
-import { projectKey } from '../../../../services/model/project-path.ts'
+import { pathsOfService } from '../../../../services/data/selections.ts'
+import { isWithin } from '../../../../services/data/host-path.ts'
+import { projectKey } from '../../../../services/project/project-path.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import { volumeWritability, withDirectoryVolumes } from './mounts.ts'
 import { make } from '../../../../proto/codec.ts'
 
@@ -55,7 +56,8 @@ export function leftDirectoryOn(tx: ReadTx, volume: Volume, nodeId: string): Lef
   if (!copy?.outdatedFor || copy.outdatedFor !== spec?.annotations?.labels[STACK_LABEL]) return null
   const atMs = directory?.leftAtMs
   if (atMs) return { atMs, unchangedUntilMs: atMs - CLOCK_MARGIN_MS }
-  // 0.5 recorded only the latest move, and containers may have changed files since an earlier one.
+  // Release 0.5 recorded only the latest move, and containers may have changed files since an
+  // earlier one. `leftAtMs` cannot express both bounds, and a 0.6 leader would drop another field.
   return lastMove && meta && { atMs: lastMove.endedAtMs, unchangedUntilMs: meta.createdAtMs }
 }
 
@@ -85,6 +87,6 @@ export function requireCurrentMounts(tx: ReadTx, spec: ServiceSpec): void {
   if (!stack) return
   const isPinned = ({ projectPaths }: PathCopy): boolean =>
     projectPaths.some(key => key.startsWith(projectKey(stack, '')))
-  for (const { path } of boundPaths(withDirectoryVolumes(tx, spec).task?.container?.mounts ?? []))
+  for (const { path } of pathsOfService(withDirectoryVolumes(tx, spec)))
     requireCurrentFiles(tx, stack, path, tx.get('path', path)?.copies.find(isPinned)?.nodeId)
 }

@@ -2,8 +2,8 @@
 // project, a rollback must mount the new path, because the old one would be created empty.
 import { type Mount, MountType, type ServiceSpec } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { isWithin, normalPath } from '../../../../services/model/host-path.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { isWithin, normalPath } from '../../../../services/data/host-path.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { directoriesOf } from './mounts.ts'
 

@@ -1,5 +1,5 @@
 // Chooses the nodes (holders) that store the backups of a group of volumes.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 
 export interface HolderCandidate {
   readonly nodeId: string
@@ -37,7 +37,7 @@ export function rankHolders(
   groupId: string,
 ): readonly string[] {
   const tieBreaker = (nodeId: string): number =>
-    createHash('sha256').update(`${groupId}/${nodeId}`).digest().readUInt32BE()
+    hash('sha256', `${groupId}/${nodeId}`, 'buffer').readUInt32BE()
   return candidates
     .filter(({ isReady, held }) => isReady || held > 0)
     .map(candidate => ({ ...candidate, lot: tieBreaker(candidate.nodeId) }))

@@ -2,7 +2,7 @@
 // does not need to be available and its tasks are not paused again.
 import type { BackupHolder, Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import type { OperationContext } from '../../../loops/operations.ts'
+import type { OperationContext } from '../../../controller/operations.ts'
 import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
@@ -14,7 +14,7 @@ import { type BackupPlacement, chosenFor, holderOn } from './placement.ts'
 import { type ReceivedBackup, updateBackup, withHolder } from './records.ts'
 import { dataIdOf } from '../identity.ts'
 import { orderedRetention } from '../backup/retention.ts'
-import { stackSetSize } from '../../../../services/model/stack-backup.ts'
+import { stackSetSize } from '../../../../services/backup/stack-backup.ts'
 
 export interface MissingCopy {
   readonly volume: Volume

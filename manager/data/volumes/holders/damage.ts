@@ -1,8 +1,8 @@
 // Records damaged backups. A holder repairs its own repository (see agent/volumes/holder), and
 // keeps reporting the repair, so a lost report or a change of leader causes only a delay.
 import type { BackupHolder, RepositoryDamage, VolumeBackup } from '../../../../proto/index.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import type { OperationContext } from '../../../loops/operations.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import type { OperationContext } from '../../../controller/operations.ts'
 import type { RepositoryAccess } from '../backup/repository-link.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 

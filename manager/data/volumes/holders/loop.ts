@@ -3,14 +3,14 @@
 import type { BackupHolder, Volume, VolumeBackup, VolumeRestore } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
 import {
   type LeaderOperation,
   type OperationPlan,
   OperationRunner,
-} from '../../../loops/operations.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
+} from '../../../controller/operations.ts'
+import type { LoopWriter } from '../../../controller/writer.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
 import { awaitsFirstData, type StackWait } from '../backup/first-backup.ts'
 import { isPruning } from '../backup/schedule.ts'
@@ -96,8 +96,6 @@ export function backupHolders(deps: NodeLoopDeps, awaitsStackData: StackWait): L
   }
 
   const updateRecords = async (writer: LoopWriter): Promise<void> => {
-    // A volume can be in several of placements(), which may rank the nodes differently. The check
-    // must use the same one as the write, or the record would be outdated again immediately.
     const ownPlacement = (tx: ReadTx, volume: Volume): BackupPlacement | undefined =>
       isHeldByNodes(volume) ? placementOf(tx, volume) : undefined
     const outdated = store.view(tx =>

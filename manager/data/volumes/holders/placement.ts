@@ -6,15 +6,15 @@ import {
   NodeState,
   type Volume,
 } from '../../../../proto/index.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import { dataVolumeNames, serviceVolumes } from '../../../../services/data/selections.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { serviceVolumes } from '../mounted.ts'
-import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
+import { CLUSTER_REPOSITORY } from '../../../../services/backup/repository.ts'
 import { homeNodeIds } from '../restore/state.ts'
-import { volumesTogether } from '../together.ts'
+import { isOn, volumesTogether } from '../together.ts'
 import { type HolderCandidate, rankHolders } from './choose.ts'
-import { backupSubject } from '../../../../services/model/stack-backup.ts'
+import { backupSubject } from '../../../../services/backup/stack-backup.ts'
 import { stackMembers } from '../backup/stack-set.ts'
 
 export const NO_HOLDER =
@@ -75,10 +75,21 @@ export function placements(tx: ReadTx): readonly BackupPlacement[] {
 }
 
 export function placementOf(tx: ReadTx, volume: Volume): BackupPlacement {
-  const volumes = volumesTogether(tx, volume, homeNodeIds(volume)[0] ?? '')
-    .filter(each => each === volume || isHeldByNodes(each))
-    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+  const volumes = groupOf(tx, volume).toSorted((a, b) => (a.id < b.id ? -1 : 1))
   return { volumes, ranking: rankHolders(candidatesFor(tx, volumes), volumes[0]?.id ?? '') }
+}
+
+/**
+ * Each volume of a group must get the same group. Otherwise, two operations would copy one
+ * repository, and each would cancel the other's transfer or remove its source.
+ */
+function groupOf(tx: ReadTx, volume: Volume): readonly Volume[] {
+  const [homeId = ''] = homeNodeIds(volume)
+  if (!isOn(volume, homeId)) return [volume]
+  const home = tx.get('node', homeId)
+  return volumesTogether(tx, volume, homeId, task => dataVolumeNames(task, home)).filter(
+    each => each === volume || (isHeldByNodes(each) && homeNodeIds(each)[0] === homeId),
+  )
 }
 
 function candidatesFor(tx: ReadTx, volumes: readonly Volume[]): readonly HolderCandidate[] {

@@ -1,7 +1,7 @@
 // Maintains the store's records of which nodes hold a volume's backups.
 import type { BackupHolder, Volume, VolumeBackup } from '../../../../proto/index.ts'
 import type { StatusError } from '../../../../runtime/errors.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { isTransient } from '../node-orders.ts'
@@ -14,7 +14,7 @@ import {
   type BackupPlacement,
   requestedCopies,
 } from './placement.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
 
 const MAX_REASON_LENGTH = 200
 

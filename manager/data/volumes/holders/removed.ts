@@ -1,7 +1,7 @@
 // Records where the backups of removed volumes are, for as long as their holders keep them.
 import type { RemovedVolume, Volume } from '../../../../proto/index.ts'
-import { UNUSED_BACKUP_DAYS } from '../../../../services/model/backup-holders.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { UNUSED_BACKUP_DAYS } from '../../../../services/backup/holders.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { holdersOf } from './placement.ts'

@@ -2,14 +2,14 @@
 // repositories the node stores and which of them it has repaired.
 import { SetMap } from '../../../../runtime/collections.ts'
 import type { Volume, VolumeReport } from '../../../../proto/index.ts'
-import type { LeaderOperation, OperationContext } from '../../../loops/operations.ts'
+import type { LeaderOperation, OperationContext } from '../../../controller/operations.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import type { CopiedBackups } from './copy.ts'
 import { recordRepairs } from './damage.ts'
 import { chosenFor, holderOn, placements } from './placement.ts'
 import { updateBackup } from './records.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
 
 const EVERY_MS = 3_600_000
 const RETRY_MS = 30_000

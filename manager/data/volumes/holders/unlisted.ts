@@ -1,6 +1,6 @@
 import type { Volume } from '../../../../proto/index.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { holderOn, holdersOf } from './placement.ts'
 

@@ -8,14 +8,13 @@ import {
   v1,
   type Volume,
 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isDesired, observedState } from '../../../../services/task/task.ts'
 import { drainDependents } from '../../../gate/dependents.ts'
 import { groupsOfTasks } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isOn, movingWith } from '../together.ts'
 import { tasksUsingAny } from '../users.ts'
-import { isCopied, type VolumeMoveProgress } from './step.ts'
 import { successorsOf } from './successors.ts'
 import { labelledStack, storedOwner } from '../../../state/owner.ts'
 import { mayTakeRoom } from './room.ts'
@@ -25,7 +24,10 @@ export function isDrainMove(tx: ReadTx, { id, move }: Volume): boolean {
   return drain?.failed === false && drain.volumeIds.includes(id)
 }
 
-type ProgressOf = (moveId: string) => VolumeMoveProgress | undefined
+/** See MemberProgress in manager/data/operation/operation.ts. */
+type ProgressOf = (
+  moveId: string,
+) => { readonly isStaged: boolean; readonly isReserved: boolean } | undefined
 
 /** How long the stacks stay together, so that a drain that fails early has moved no other task. */
 const SHARED_WAIT_MS = 120_000
@@ -89,8 +91,7 @@ export function withLeavingServices(
 function isPrepared(tx: ReadTx, volume: Volume, progressOf: ProgressOf): boolean {
   const { move } = volume
   if (!move || move.phase === v1.VolumeMove.Phase.SETTLING) return true
-  const progress = progressOf(move.id)
-  if (!progress || !isCopied(progress)) return false
+  if (!progressOf(move.id)?.isStaged) return false
   const together = [volume, ...movingWith(tx, move)]
   const isReserved = together.every(each => progressOf(each.move?.id ?? '')?.isReserved)
   const { missing, areReady } = successorsOf(tx, together)

@@ -1,6 +1,6 @@
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeLeftover, type VolumeMove } from '../../../../proto/index.ts'
-import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../../../services/data/bound-volume.ts'
 import { isRestoreInPlace } from '../restore/state.ts'
 import { marksExcept } from '../marks.ts'
 import { withRestoredData } from '../identity.ts'

@@ -7,16 +7,16 @@ import {
   type VolumeLeftover,
 } from '../../../../proto/index.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { setAsideName } from '../../../../services/model/set-aside.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { setAsideName } from '../../../../services/data/set-aside.ts'
+import { isDesired, observedState } from '../../../../services/task/task.ts'
 import {
-  type LeaderOperation,
-  type OperationPlan,
-  OperationRunner,
-} from '../../../loops/operations.ts'
-import type { StoreChange, ReadTx } from '../../../state/store/types.ts'
+  ObjectController,
+  type Decision,
+  type ObjectOperation,
+} from '../../../controller/controller.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
+import type { ReadTx } from '../../../state/store/types.ts'
 import { orderNode, type NodeLoopDeps } from '../node-orders.ts'
 import { nodeOfMovedData } from './old-copies.ts'
 import { HEALTHY_FOR_MS, HealthyTimer, PROBATION_MS } from '../restore/healthy-timer.ts'
@@ -24,7 +24,7 @@ import { blocksTasks, homeNodeIds } from '../restore/state.ts'
 import { removeSetAsideRecord, recordSetAside } from '../restore/set-aside.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
 
 const { Kind } = v1.VolumeLeftover
 /**
@@ -46,46 +46,18 @@ export function removableAtMs(leftover: VolumeLeftover, isNewCopyUsed: boolean):
 /** Removes the data that volume moves leave behind, as soon as the nodes are reachable. */
 export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
   const { store, clock, random, log } = deps
-  let hasLeftovers = true
-  const probation = new HealthyTimer()
+  /** By volume ID. */
+  const timers = new Map<string, HealthyTimer>()
 
-  const notice = (change: StoreChange): boolean => {
-    if (change.kind === 'volume') return hasLeftovers || (change.after?.leftovers.length ?? 0) > 0
-    if (change.kind === 'task')
-      return hasLeftovers && conditionOf(change.before) !== conditionOf(change.after)
-    return hasLeftovers && change.kind === 'node'
-  }
-
-  const plan = async (): Promise<OperationPlan<boolean>> => {
-    const nowMs = clock.now()
-    const found = store.view(tx =>
-      tx.list('volume').flatMap(volume =>
-        volume.leftovers.flatMap(leftover => {
-          if (awaitsRejoin(tx, volume, leftover)) return []
-          if (leftover.oldCopy) {
-            const [key, nodeId] = [
-              keyOf(volume, leftover),
-              nodeOfMovedData(tx, volume, leftover.oldCopy, nowMs),
-            ]
-            const isProven =
-              !!nodeId && probation.passedAtMs(tx, volume, key, nowMs, nodeId) <= nowMs
-            return { ...dueOf(tx, volume, leftover), isProven }
-          }
-          if (leftover.kind !== Kind.REPLACED) return dueOf(tx, volume, leftover)
-          const passedAtMs = probation.passedAtMs(tx, volume, keyOf(volume, leftover), nowMs)
-          const idleAtMs = isIdle(tx, volume, leftover)
-            ? leftover.sinceMs + HEALTHY_FOR_MS
-            : Infinity
-          return replacedDueOf(dueOf(tx, volume, leftover), Math.min(passedAtMs, idleAtMs), nowMs)
-        }),
-      ),
-    )
-    hasLeftovers = found.length > 0
-    probation.keepOnly(new Set(found.map(due => keyOf(due.volume, due.leftover))))
+  const decide = (tx: ReadTx, volume: Volume, nowMs: number): Decision<boolean> => {
+    const probation = timers.getOrInsertComputed(volume.id, () => new HealthyTimer())
+    const found = volume.leftovers
+      .filter(leftover => !awaitsRejoin(tx, volume, leftover))
+      .map(leftover => scheduleRemoval(tx, volume, leftover, probation, nowMs))
+    probation.keepOnly(new Set(found.map(due => keyOf(volume, due.leftover))))
     // A removal that has already started is completed even if it is no longer due.
     const operations = found.flatMap(
-      due =>
-        runner.active(keyOf(due.volume, due.leftover)) ?? (due.atMs <= nowMs ? removal(due) : []),
+      due => loop.active(keyOf(volume, due.leftover)) ?? (due.atMs <= nowMs ? removal(due) : []),
     )
     return {
       operations,
@@ -102,12 +74,11 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
     leftover,
     isSkipped,
     isProven,
-  }: ScheduledRemoval): LeaderOperation<boolean> => {
+  }: ScheduledRemoval): ObjectOperation<boolean> => {
     const { nodeId, moveId } = leftover
     const name = nameOf(volume)
     return {
       key: keyOf(volume, leftover),
-      subject: { kind: 'volume', id: volume.id },
       async run({ signal }) {
         const moved = store.view(tx => movedData(tx, volume, leftover))
         const order = {
@@ -153,14 +124,15 @@ export function leftoverCleaner(deps: NodeLoopDeps): LeaderLoop {
     }
   }
 
-  const runner: OperationRunner<boolean> = new OperationRunner(deps, {
+  const loop: ObjectController<'volume', boolean> = new ObjectController(deps, {
     name: 'volume-tidier',
     resource: 'volume_removals',
-    notice,
-    plan,
-    stopped: () => probation.keepOnly(new Set()),
+    kind: 'volume',
+    select: ({ leftovers }) => leftovers.length > 0,
+    decide,
+    forget: id => timers.delete(id),
   })
-  return runner
+  return loop
 }
 
 function reasonOf({ kind }: VolumeLeftover): string {
@@ -205,6 +177,25 @@ interface ScheduledRemoval {
    * being set aside first. A node cannot set data aside while its disk is full.
    */
   readonly isProven?: boolean
+}
+
+function scheduleRemoval(
+  tx: ReadTx,
+  volume: Volume,
+  leftover: VolumeLeftover,
+  probation: HealthyTimer,
+  nowMs: number,
+): ScheduledRemoval {
+  const [key, due] = [keyOf(volume, leftover), dueOf(tx, volume, leftover)]
+  if (leftover.oldCopy) {
+    const nodeId = nodeOfMovedData(tx, volume, leftover.oldCopy, nowMs)
+    const isProven = !!nodeId && probation.passedAtMs(tx, volume, key, nowMs, nodeId) <= nowMs
+    return { ...due, isProven }
+  }
+  if (leftover.kind !== Kind.REPLACED) return due
+  const passedAtMs = probation.passedAtMs(tx, volume, key, nowMs)
+  const idleAtMs = isIdle(tx, volume, leftover) ? leftover.sinceMs + HEALTHY_FOR_MS : Infinity
+  return replacedDueOf(due, Math.min(passedAtMs, idleAtMs), nowMs)
 }
 
 function dueOf(tx: ReadTx, volume: Volume, leftover: VolumeLeftover): ScheduledRemoval {
@@ -255,9 +246,4 @@ function replacedDueOf(due: ScheduledRemoval, passedAtMs: number, nowMs: number)
 function awaitsRejoin(tx: ReadTx, volume: Volume, { kind, nodeId }: VolumeLeftover): boolean {
   if (tx.get('node', nodeId)) return false
   return kind === Kind.SUPERSEDED || (kind === Kind.ROLLBACK && isOn(volume, nodeId))
-}
-
-function conditionOf(task: Task | undefined): string {
-  const { state, container } = task?.status ?? {}
-  return `${state} ${container?.state} ${container?.health} ${container?.pid}`
 }

@@ -1,11 +1,11 @@
 // Finds the volumes that belong to one move, including the anonymous volumes of its tasks.
 import { v1, type Volume } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { mountedVolumes, serviceVolumes } from '../../../../services/data/selections.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { keptSlots } from '../anonymous.ts'
 import { type KeptSlot, volumesOfSlot, isKeptVolume } from '../../../state/kept-volume-objects.ts'
-import { mountedVolumes, serviceVolumes } from '../mounted.ts'
 import { isOn, movingWith, volumesTogether } from '../together.ts'
 import { beginMove } from './request.ts'
 import { endSuccessors } from './successors.ts'
@@ -73,7 +73,7 @@ function mountedBySlot(tx: ReadTx, kept: KeptSlot): readonly Volume[] {
   const anonymous = volumesOfSlot(tx, kept)
   // The volumes of a stopped slot are stored unless they are empty.
   if (tasks.length === 0 && !anonymous.some(({ meta }) => meta)) return []
-  const names = tasks.flatMap(mountedVolumes).map(({ name }) => name)
+  const names = tasks.flatMap(task => mountedVolumes(task)).map(({ name }) => name)
   const named = [...names, ...serviceVolumes(service.spec)].flatMap(name =>
     tx.byName('volume', name),
   )

@@ -2,11 +2,15 @@
 // tasks work on the new node. In any other case, the copy stays until a user removes it.
 import { type OldCopy, v1, type Volume } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
-import { hasCrashed } from '../../../../services/model/crash.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
-import { type LeaderOperation, OperationRunner } from '../../../loops/operations.ts'
+import { hasCrashed } from '../../../../services/task/crash.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import {
+  ObjectController,
+  type Decision,
+  type ObjectOperation,
+} from '../../../controller/controller.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { predatesData } from '../identity.ts'
 import { type NodeLoopDeps, orderNode } from '../node-orders.ts'
@@ -16,52 +20,32 @@ import { tasksThatUsed } from '../users.ts'
 
 const RETRY_MS = 5_000
 
-/** When to delete the copy, or to decide again. */
-type Verdict = 'keep' | { readonly deleteAtMs: number; readonly volume: Volume }
-
 export function oldCopyCleaner(deps: NodeLoopDeps): LeaderLoop {
-  const { store, clock } = deps
   const timer = new HealthyTimer()
-  let hasOldCopies = true
 
-  const judge = (tx: ReadTx, { id }: Volume, old: OldCopy, nowMs: number): Verdict => {
-    const volume = tx.get('volume', old.volumeId)
+  const decide = (tx: Tx, copy: Volume, nowMs: number): Decision<boolean> | void => {
+    const { id, oldCopy: old } = copy
+    const running = loop.active(id)
+    if (running) return { operations: [running] }
+    const volume = old && tx.get('volume', old.volumeId)
     const nodeId = volume && nodeOfMovedData(tx, volume, old, nowMs)
-    if (!volume || !nodeId) return 'keep'
+    if (!volume || !nodeId) return keep(tx, id)
     const deleteAtMs = timer.passedAtMs(tx, volume, id, nowMs, nodeId)
-    const isOver = deleteAtMs === Infinity && nowMs >= old.sinceMs + PROBATION_MS
-    return isOver ? 'keep' : { deleteAtMs, volume }
+    const endMs = old.sinceMs + PROBATION_MS
+    if (deleteAtMs === Infinity) return nowMs < endMs ? { dueMs: endMs } : keep(tx, id)
+    if (deleteAtMs > nowMs) return { dueMs: deleteAtMs }
+    return { operations: isRemovable(tx, copy) ? [removal(deps, copy, old, nameOf(volume))] : [] }
   }
 
-  const runner: OperationRunner<boolean> = new OperationRunner(deps, {
+  const loop: ObjectController<'volume', boolean> = new ObjectController(deps, {
     name: 'old-copies',
     resource: 'old_copy_removals',
-    notice: ({ kind, after }) =>
-      (kind === 'volume' && Boolean(after?.oldCopy)) ||
-      (hasOldCopies && (kind === 'volume' || kind === 'task' || kind === 'node')),
-    async plan(writer) {
-      const copies = store.view(tx => tx.list('volume')).filter(({ oldCopy }) => oldCopy)
-      hasOldCopies = copies.length > 0
-      timer.keepOnly(new Set(copies.map(({ id }) => id)))
-      const operations: LeaderOperation<boolean>[] = []
-      const [nowMs, times] = [clock.now(), [] as number[]]
-      for (const copy of copies) {
-        const { id, oldCopy: old } = copy
-        const running = runner.active(id)
-        if (running) operations.push(running)
-        if (running || !old) continue
-        const verdict = store.view(tx => judge(tx, copy, old, nowMs))
-        if (verdict === 'keep') await writer.one({ kind: 'volume', id }, tx => keep(tx, id))
-        else if (verdict.deleteAtMs > nowMs)
-          times.push(verdict.deleteAtMs, old.sinceMs + PROBATION_MS)
-        else if (store.view(tx => isRemovable(tx, copy)))
-          operations.push(removal(deps, copy, old, nameOf(verdict.volume)))
-      }
-      return { operations, dueMs: Math.min(...times.filter(atMs => atMs > nowMs)) }
-    },
-    stopped: () => timer.keepOnly(new Set()),
+    kind: 'volume',
+    select: ({ oldCopy }) => Boolean(oldCopy),
+    decide,
+    forget: id => timer.forget(id),
   })
-  return runner
+  return loop
 }
 
 /**
@@ -94,11 +78,10 @@ function removal(
   { id, copies }: Volume,
   { moveId }: OldCopy,
   volume: string,
-): LeaderOperation<boolean> {
+): ObjectOperation<boolean> {
   const remove = make(v1.VolumeLeftover, { moveId, kind: v1.VolumeLeftover.Kind.REPLACED })
   return {
     key: id,
-    subject: { kind: 'volume', id },
     async run({ signal }) {
       const nodes = deps.store.view(tx => copies.filter(({ nodeId }) => tx.get('node', nodeId)))
       let isKept = false

@@ -1,4 +1,4 @@
-// Checks, records and cancels requests to move volumes. The volume mover executes them.
+// Checks and records requests to move volumes. manager/data/operation carries them out.
 import { make } from '../../../../proto/codec.ts'
 import {
   type Node,
@@ -7,17 +7,15 @@ import {
   type Volume,
   type VolumeMove,
 } from '../../../../proto/index.ts'
-import { displayName, nodeName } from '../../../../services/model/object-names.ts'
-import { isStandalone, taskName } from '../../../../services/model/task.ts'
-import { satisfies } from '../../../../services/model/task-constraints.ts'
+import { displayName, nodeName } from '../../../../services/kinds/object-names.ts'
+import { isStandalone, taskName } from '../../../../services/task/task.ts'
+import { satisfies } from '../../../../services/task/constraints.ts'
 import { staleSenderFinder } from '../../../nodes/dispatcher/stale-hosts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { releaseObstacle, relocationObstacle } from '../directories/limits.ts'
-import { isOn, movingWith } from '../together.ts'
+import { relocationObstacle } from '../directories/limits.ts'
+import { isOn } from '../together.ts'
 import { tasksUsing } from '../users.ts'
-import { withMoveAborted } from './end.ts'
-import { endSuccessors } from './successors.ts'
-import { isEngineUp, isReady } from '../../../../services/model/node.ts'
+import { isEngineUp, isReady } from '../../../../services/node/node.ts'
 import { isOutOfService } from '../restore/state.ts'
 import { lastBackupMs } from '../restore/lost-home.ts'
 import { localPreferredPath, isDataGivenUp } from '../../slot-data.ts'
@@ -28,9 +26,8 @@ export function moveObstacle(tx: ReadTx, volumes: readonly Volume[], from: Node,
   for (const volume of volumes) {
     const obstacle =
       nodeObstacle(volume, from, to) ||
-      relocationObstacle(tx, volume, to) ||
+      relocationObstacle(tx, volume) ||
       idRangeObstacle(tx, volume, from, to) ||
-      releaseObstacle(volume, from) ||
       taskObstacle(tx, volume, from, to) ||
       staleHostObstacle(tx, volume, from)
     if (obstacle !== '') return obstacle
@@ -60,24 +57,8 @@ export function beginMove(
   })
 }
 
-/** The error of a move that was cancelled. */
+/** The error of a move or restore that was cancelled. */
 export const CANCELLED = 'cancelled'
-
-/**
- * Aborts the move of the volume and of all volumes that move with it, unless it has ended already.
- * Returns the updated volume.
- */
-export function cancelMove(tx: Tx, volume: Volume, nowMs: number, reason = CANCELLED): Volume {
-  const stored = tx.get('volume', volume.id)
-  if (!stored?.move) return stored ?? volume
-  // A failed restore stays on its volume, so that the user can deal with each one separately.
-  const others = stored.move.restore ? [] : movingWith(tx, stored.move)
-  for (const each of [stored, ...others]) {
-    endSuccessors(tx, each, reason, nowMs)
-    tx.update('volume', withMoveAborted(each, reason, nowMs))
-  }
-  return tx.get('volume', volume.id) ?? volume
-}
 
 /** Explains that a move or restore of the volume is in progress, and how to cancel it. */
 export function busyReason(volume: Volume): string {

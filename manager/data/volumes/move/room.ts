@@ -1,7 +1,7 @@
 // A move holds no room on its destination until its new tasks are prepared, after the long copy.
 import type { Resources, Task, Volume } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { holdsResources, isDesired } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { holdsResources, isDesired } from '../../../../services/task/task.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
 import {
   addResources,
@@ -10,7 +10,7 @@ import {
   subtractResources,
 } from '../../../../services/resource/resource.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { boundPorts } from '../../../../services/model/host-ports.ts'
+import { boundPorts } from '../../../../services/net/host-ports.ts'
 import { tasksUsingAny } from '../users.ts'
 
 /**

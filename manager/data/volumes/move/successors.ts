@@ -5,7 +5,8 @@
 // They start in the transaction that commits the move.
 import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, v1, type Volume, type VolumeMove } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { dataVolumeNames } from '../../../../services/data/selections.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import {
   isRunningAsDesired,
   hasProcess,
@@ -15,17 +16,16 @@ import {
   observedState,
   ownerId,
   taskName,
-} from '../../../../services/model/task.ts'
-import { isPaused } from '../../../../services/model/update.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
+} from '../../../../services/task/task.ts'
+import { isPaused } from '../../../../services/release/update.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { isOn } from '../together.ts'
 import { tasksUsing, tasksUsingAny } from '../users.ts'
 import { stopTogether } from '../../../gate/stop.ts'
-import { workingService } from '../../../../services/model/working-revision.ts'
-import { dataVolumeNames } from '../mounted.ts'
-import { isMoving } from '../../../../services/model/task-shutdown.ts'
-import { rollbackCommand } from '../../../../services/model/rollback-command.ts'
+import { workingService } from '../../../../services/release/working-revision.ts'
+import { isMoving } from '../../../../services/task/shutdown.ts'
+import { rollbackCommand } from '../../../../services/release/rollback-command.ts'
 
 export interface Successors {
   /** Tasks for which no replacement has been requested yet. */

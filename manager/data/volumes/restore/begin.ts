@@ -9,8 +9,7 @@ import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
 import type { BackupSource } from '../backup/sources.ts'
 import { homeNodeId, isOutOfService } from './state.ts'
-import { mapBackups } from '../../../../services/model/backup-destinations.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
+import { mapBackups } from '../../../../services/backup/destinations.ts'
 import { busyReason } from '../move/request.ts'
 
 export interface RestorePlan {
@@ -71,7 +70,7 @@ export function beginRestore(
     const name = nameOf('volume', volume)
     if (volume.move || volume.restoringStack)
       throw new StatusError('FailedPrecondition', busyReason(volume))
-    const obstacle = relocationObstacle(tx, volume, tx.get('node', plan.toNodeId))
+    const obstacle = relocationObstacle(tx, volume)
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
     const { repository = '', secret = '', repositoryName } = plan.source ?? volume.backup ?? {}
@@ -97,8 +96,8 @@ export function beginRestore(
         volumeId: plan.origin?.volumeId ?? volume.id,
         snapshot,
         holderId,
-        ...(dataId && mayWrite(tx, 'dataIds') && { dataId }),
-        ...(unconfirmed && mayWrite(tx, 'dataIds') && { unconfirmed }),
+        ...(dataId && { dataId }),
+        ...(unconfirmed && { unconfirmed }),
         ...(plan.stack && { stack: plan.stack }),
         ...(plan.setAside && { setAside: plan.setAside }),
         ...(plan.discard && { discard: true }),

@@ -2,9 +2,9 @@
 import { v1, type Volume, type VolumeLeftover } from '../../../../proto/index.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { withMoveEnded, movedCopies } from '../move/end.ts'
-import { boundDirectory } from '../../../../services/model/bound-volume.ts'
+import { boundDirectory } from '../../../../services/data/bound-volume.ts'
 import { releaseDirectory } from '../directories/release.ts'
-import { blocksTasks, isRestoreInPlace } from './state.ts'
+import { blocksTasks } from './state.ts'
 import { recordSetAside } from './set-aside.ts'
 import { marksExcept } from '../marks.ts'
 import { dataIdOf, withRestoredData } from '../identity.ts'
@@ -13,17 +13,6 @@ import { rehomeKeptSlot } from '../anonymous.ts'
 const { Kind } = v1.VolumeLeftover
 /** Maximum number of leftover data records to keep for removed nodes that might rejoin. */
 const REMOVED_HOMES_MAX = 8
-
-/**
- * Returns the volume and the volumes that are being restored with it, or an empty list if it is not
- * being restored.
- */
-export function restoredWith(tx: ReadTx, id: string): readonly Volume[] {
-  const volume = tx.get('volume', id)
-  if (!volume?.move || !isRestoreInPlace(volume.move)) return []
-  const others = volume.move.together.flatMap(other => tx.get('volume', other) ?? [])
-  return [volume, ...others.filter(({ move }) => move?.together.includes(id))]
-}
 
 /**
  * Commits a restore, making the swapped-in data the volume's current data.

@@ -2,13 +2,13 @@
 // @see docs/design/groups.md#restores
 import type { Task, Volume } from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isDesired, taskName } from '../../../../services/model/task.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isDesired, taskName } from '../../../../services/task/task.ts'
 import { groupObstacle, groupsOfTasks, storedMembers } from '../../../gate/group.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { tasksThatUsed } from '../users.ts'
-import { storedWaitText, waitToStore } from '../../../../services/model/wait.ts'
+import { storedWaitText, waitToStore } from '../../../../services/wait/wait.ts'
 
 /**
  * Returns undefined if the users of the volumes may stop, '' while the member that they wait for

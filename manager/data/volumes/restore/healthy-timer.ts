@@ -1,19 +1,19 @@
 // Determines when tasks have been healthy for long enough to prove that the data of a restore or
 // move works.
 import { type Service, type Task, TaskState, type Volume } from '../../../../proto/index.ts'
-import { isJob, desiredReplicas } from '../../../../services/model/service.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { isJob, desiredReplicas } from '../../../../services/service/service.ts'
 import {
   hasCompleted,
   isStandalone,
   isDesired,
   observedState,
-} from '../../../../services/model/task.ts'
+} from '../../../../services/task/task.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { serviceVolumes } from '../mounted.ts'
 import { homeNodeIds } from './state.ts'
 import { tasksUsing } from '../users.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
 
 /**
  * How long tasks must stay healthy. Without a health check, a process that cannot use its data
@@ -49,6 +49,10 @@ export class HealthyTimer {
     const sinceMs = before?.processes === processes ? before.sinceMs : nowMs
     this.#seen.set(key, { processes, sinceMs })
     return processes === '' ? Infinity : sinceMs + HEALTHY_FOR_MS
+  }
+
+  forget(key: string): void {
+    this.#seen.delete(key)
   }
 
   keepOnly(keys: ReadonlySet<string>): void {

@@ -1,11 +1,7 @@
 import type { RestoreRecord, VolumeRestore, VolumeSnapshot } from '../../../../proto/index.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
-import { requireSameData } from '../../../../services/model/backup-data.ts'
-import {
-  lineageOf,
-  listLineage,
-  type ListRepository,
-} from '../../../../services/model/backup-lineage.ts'
+import { requireSameData } from '../../../../services/backup/data-identity.ts'
+import { lineageOf, listLineage, type ListRepository } from '../../../../services/backup/lineage.ts'
 
 /**
  * Returns the repository to restore from, which in a restored cluster may be an ancestor's.

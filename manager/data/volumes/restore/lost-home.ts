@@ -6,17 +6,17 @@ import {
   type Task,
   type Volume,
 } from '../../../../proto/index.ts'
+import { mountedVolumes } from '../../../../services/data/selections.ts'
 import { humanDuration } from '../../../../services/format/duration.ts'
-import { fixCommand, fixStep } from '../../../../services/model/fix-steps.ts'
-import { hasEnforcedLeases } from '../../../../services/model/node.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
+import { fixCommand, fixStep } from '../../../../services/status/fix-steps.ts'
+import { hasEnforcedLeases } from '../../../../services/node/node.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isDirectory } from '../backup/sources.ts'
-import { mountedVolumes } from '../mounted.ts'
 import { homeNodeIds } from './state.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
-import { backupsOf } from '../../../../services/model/backup-destinations.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
+import { backupsOf } from '../../../../services/backup/destinations.ts'
 import { otherCopyAdvice, otherCopyNodeIds } from '../other-copies.ts'
 
 /**

@@ -7,7 +7,7 @@ import { homeNodeIds } from './state.ts'
 /** Returns the reason why the volumes cannot be restored in place on the node, or ''. */
 export function restoreObstacle(tx: ReadTx, volumes: readonly Volume[], to: Node): string {
   const obstacleOf = (volume: Volume): string =>
-    relocationObstacle(tx, volume, to) ||
+    relocationObstacle(tx, volume) ||
     idRangeObstacle(tx, volume, tx.get('node', homeNodeIds(volume)[0] ?? ''), to)
   return volumes.map(obstacleOf).find(Boolean) ?? ''
 }

@@ -14,7 +14,7 @@ import { withRepositoryLink } from '../backup/repository-link.ts'
 import { dataIdOf } from '../identity.ts'
 import { nodeLister } from '../backup/node-lister.ts'
 import { locateSnapshot } from './locate.ts'
-import { isDrill } from '../../../../services/model/drill.ts'
+import { isDrill } from '../../../../services/node/drill.ts'
 
 export type RestoreOrderDeps = Pick<NodeLoopDeps, 'clock' | 'random' | 'store' | 'openStream'>
 

@@ -5,7 +5,7 @@ import {
   setAsideFrom,
   setAsideName,
   slotVolumeName,
-} from '../../../../services/model/set-aside.ts'
+} from '../../../../services/data/set-aside.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { setAside, type SetAsideData } from '../../../state/set-aside.ts'
 import { nameOf } from '../../../state/store/kinds.ts'

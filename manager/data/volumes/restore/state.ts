@@ -10,7 +10,7 @@ import {
 import { StatusError } from '../../../../runtime/errors.ts'
 import { nameOf } from '../../../state/store/kinds.ts'
 import { waitingRequests } from '../backup/requests.ts'
-import { isEngineDown, isLostNode } from '../../../../services/model/node.ts'
+import { isEngineDown, isLostNode } from '../../../../services/node/node.ts'
 
 const { Kind } = v1.VolumeLeftover
 

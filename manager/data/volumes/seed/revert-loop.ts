@@ -2,14 +2,11 @@ import { make } from '../../../../proto/codec.ts'
 import { NodeState, type SeedReport, type Volume, v1 } from '../../../../proto/index.ts'
 import { StatusError, toStatusError } from '../../../../runtime/errors.ts'
 import { newId } from '../../../../runtime/random.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { describeFiles, isReverting, keyText, pathKey } from '../../../../services/model/seed.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
-import {
-  type LeaderOperation,
-  type OperationOutcome,
-  OperationRunner,
-} from '../../../loops/operations.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
+import { describeFiles, isReverting, keyText, pathKey } from '../../../../services/project/seed.ts'
+import { ObjectController, type ObjectOperation } from '../../../controller/controller.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
+import type { OperationOutcome } from '../../../controller/operations.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { isTransient, type NodeLoopDeps } from '../node-orders.ts'
 import { homeNodeIds } from '../restore/state.ts'
@@ -21,26 +18,19 @@ const ATTEMPT_MS = 3_600_000
 
 /** Tells nodes to restore the files of volumes whose stack was rolled back. */
 export function seedReverts(deps: NodeLoopDeps): LeaderLoop {
-  return new OperationRunner<SeedReport>(deps, {
+  return new ObjectController(deps, {
     name: 'seed-reverts',
-    notice: change =>
-      change.kind === 'volume' &&
-      [change.before, change.after].some(each => isReverting(each?.seed)),
-    plan: async () => ({
-      operations: deps.store
-        .view(tx => tx.list('volume'))
-        .filter(({ seed }) => isReverting(seed))
-        .map(volume => revert(deps, volume)),
-    }),
+    kind: 'volume',
+    select: ({ seed }) => isReverting(seed),
+    decide: (_, volume) => ({ operations: [revert(deps, volume)] }),
   })
 }
 
-function revert(deps: NodeLoopDeps, { id, seed }: Volume): LeaderOperation<SeedReport> {
+function revert(deps: NodeLoopDeps, { id, seed }: Volume): ObjectOperation<SeedReport> {
   const { store, clock, random } = deps
   const version = seed?.version ?? 0
   return {
     key: `${id}/${version}`,
-    subject: { kind: 'volume', id },
     async run(context) {
       const step = { stepId: newId(random), version, revert: { toVersion: seed?.revertTo ?? 0 } }
       const endMs = clock.monotonic() + ATTEMPT_MS

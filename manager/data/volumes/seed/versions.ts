@@ -4,12 +4,11 @@ import { make } from '../../../../proto/codec.ts'
 import { type ServiceSpec, type Volume, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isReverting } from '../../../../services/model/seed.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { volumeOfMount } from '../../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isReverting } from '../../../../services/project/seed.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { serviceVolumes } from '../mounted.ts'
 import { withDirectoryVolumes } from '../directories/mounts.ts'
 
 /** Returns the stack's own volumes that the services mount and whose files deploys have changed. */
@@ -24,7 +23,7 @@ export function versionedVolumes(
 }
 
 /**
- * Starts a new version, unless the cluster upgrade is unfinished.
+ * Starts a new version.
  * @param mountedFiles the changed subpaths whose services the deploy must restart
  * @throws StatusError FailedPrecondition during a rollback
  */
@@ -32,8 +31,7 @@ export function beginChange(
   tx: Tx,
   volume: Volume,
   mountedFiles: readonly string[] = [],
-): { readonly version?: number } {
-  if (!mayWrite(tx, 'seedVersions')) return {}
+): { readonly version: number } {
   if (isReverting(volume.seed))
     throw new StatusError(
       'FailedPrecondition',

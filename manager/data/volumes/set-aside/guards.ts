@@ -1,8 +1,8 @@
 // The operations that are not possible with some set-aside data.
 import type { Volume } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { containerEntries } from './containers.ts'
 

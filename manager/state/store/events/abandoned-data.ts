@@ -1,6 +1,6 @@
 import type { HostPath, Volume } from '../../../../proto/index.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { StoreChange } from '../types.ts'
 import type { EventContext } from './causes.ts'
 import { type EventSink, subjectOf } from './sink.ts'

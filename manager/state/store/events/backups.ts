@@ -1,6 +1,6 @@
 // The events of volume and cluster backups.
 import type { Volume, VolumeBackup } from '../../../../proto/index.ts'
-import { backupsOf, destinationName } from '../../../../services/model/backup-destinations.ts'
+import { backupsOf, destinationName } from '../../../../services/backup/destinations.ts'
 import type { EventSink, EventSubject } from './sink.ts'
 
 /** If the volume has several destinations, each event's detail starts with the destination. */

@@ -8,22 +8,17 @@ import {
   CauseCode,
   type EventCause,
 } from '../../../../proto/index.ts'
-import { wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
-import { isMoving } from '../../../../services/model/task-shutdown.ts'
-import { nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { isCanarySlot } from '../../../../services/model/rollout.ts'
-import { desiredReplicas, activeAutoscale } from '../../../../services/model/service.ts'
-import {
-  isStandalone,
-  isTerminal,
-  observedState,
-  ownerId,
-} from '../../../../services/model/task.ts'
+import { wasStoppedFirst } from '../../../../services/task/stop-cause.ts'
+import { isMoving } from '../../../../services/task/shutdown.ts'
+import { nodeName, nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { isCanarySlot } from '../../../../services/release/rollout.ts'
+import { desiredReplicas, activeAutoscale } from '../../../../services/service/service.ts'
+import { isStandalone, isTerminal, observedState, ownerId } from '../../../../services/task/task.ts'
 import type { ReadTx } from '../types.ts'
-import { isDrainedFor } from '../../../../services/model/node.ts'
+import { isDrainedFor } from '../../../../services/node/node.ts'
 
 /** The subset of the store's read methods needed to determine the cause of a change. */
-export type EventContext = Pick<ReadTx, 'get' | 'tasksOfSlot' | 'tasksOnNode'>
+export type EventContext = Pick<ReadTx, 'byName' | 'get' | 'tasksOfSlot' | 'tasksOnNode'>
 
 export interface Cause {
   readonly fields: EventCause

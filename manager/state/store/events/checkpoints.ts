@@ -1,7 +1,7 @@
 // The events of a stack's checkpoints, and of their restores.
 import { type Checkpoint, type Stack, v1 } from '../../../../proto/index.ts'
-import { isSetAside, shortCheckpointId } from '../../../../services/model/checkpoint.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { isSetAside, shortCheckpointId } from '../../../../services/data/checkpoint.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { EventContext } from './causes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 

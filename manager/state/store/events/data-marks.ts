@@ -1,4 +1,4 @@
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { StoreChange } from '../types.ts'
 import type { EventContext } from './causes.ts'
 import { type EventSink, subjectOf } from './sink.ts'

@@ -18,23 +18,23 @@ import {
   RolloutCode,
   RolloutStage,
 } from '../../../../proto/index.ts'
-import { cloneNotice } from '../../../../services/model/clone.ts'
-import { outcomeLines } from '../../../../services/model/deploy-outcome.ts'
-import { nameOf, specName, nodeName, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { reasonText } from '../../../../services/model/rollout-text.ts'
-import { setAsideFrom } from '../../../../services/model/set-aside.ts'
-import { modeName, desiredReplicas } from '../../../../services/model/service.ts'
+import { cloneNotice } from '../../../../services/node/clone.ts'
+import { outcomeLines } from '../../../../services/release/deploy-outcome.ts'
+import { nameOf, specName, nodeName, nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { reasonText } from '../../../../services/release/rollout-text.ts'
+import { setAsideFrom } from '../../../../services/data/set-aside.ts'
+import { modeName, desiredReplicas } from '../../../../services/service/service.ts'
 import {
   isTerminal,
   isDesired,
   observedState,
   stateName,
   taskName,
-} from '../../../../services/model/task.ts'
-import { boundDirectory, leftDirectoryNote } from '../../../../services/model/bound-volume.ts'
-import { isPaused } from '../../../../services/model/update.ts'
-import { describeLoss } from '../../../../services/model/volume-policy.ts'
-import { nodeStateName, availabilityName } from '../../../../services/model/enum-names.ts'
+} from '../../../../services/task/task.ts'
+import { boundDirectory, leftDirectoryNote } from '../../../../services/data/bound-volume.ts'
+import { isPaused } from '../../../../services/release/update.ts'
+import { describeLoss } from '../../../../services/backup/volume-policy.ts'
+import { nodeStateName, availabilityName } from '../../../../services/kinds/enum-names.ts'
 import type { StoreChange } from '../types.ts'
 import { whyMoved, whyCreated, whyStopped, type EventContext } from './causes.ts'
 import { emitMarkEvents } from './data-marks.ts'
@@ -42,8 +42,9 @@ import { emitLinkEvents } from './git.ts'
 import { emitUnusedVolumes, lostVolumes, unmountedData } from './lost-volumes.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 import { emitBackupEvents, emitVolumeBackupEvents } from './backups.ts'
-import { decisionReason } from '../../../../services/model/autoscale-text.ts'
+import { decisionReason } from '../../../../services/service/autoscale-text.ts'
 import { emitAbandonEvent } from './abandoned-data.ts'
+import { emitCloneEvents } from './clones.ts'
 import { emitCheckpointEvents } from './checkpoints.ts'
 
 /**
@@ -70,6 +71,7 @@ export function emitChangeEvents(change: StoreChange, facts: EventContext, to: E
       return emitObjectEvents(change, to)
     case 'stack':
       emitObjectEvents(change, to)
+      emitCloneEvents(change.before, change.after, to)
       return emitCheckpointEvents(change.before, change.after, facts, to)
     case 'link':
       emitObjectEvents(change, to)

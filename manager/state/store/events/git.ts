@@ -1,6 +1,6 @@
 // The events of a Git link, other than its creation, update and removal.
 import { type GitLink, GitState } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { type EventSink, subjectOf } from './sink.ts'
 
 const ACTIONS: Partial<Record<GitState, string>> = {

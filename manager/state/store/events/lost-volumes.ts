@@ -1,20 +1,20 @@
 import { type Mount, MountType, type Service, type Task } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { PATH_LABEL } from '../../../../services/model/bound-volume.ts'
-import { deployedFiles } from '../../../../services/model/carried-files.ts'
-import { reportedVolumeChanges } from '../../../../services/model/image-volumes.ts'
+import { PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { deployedFiles } from '../../../../services/project/carried-files.ts'
+import { reportedVolumeChanges } from '../../../../services/data/image-volumes.ts'
 import {
   coversAnonymousVolume,
   hasExplicitMount,
   mountsByName,
   unusedVolumesOf,
-} from '../../../../services/model/kept-volumes.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
+} from '../../../../services/data/kept-volumes.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
 import type { EventContext } from './causes.ts'
-import { taskName } from '../../../../services/model/task.ts'
+import { taskName } from '../../../../services/task/task.ts'
 import { type EventSink, subjectOf } from './sink.ts'
-import { isSystemPath, normalPath } from '../../../../services/model/host-path.ts'
-import { isScratchMount } from '../../../../services/model/scratch-mount.ts'
+import { isSystemPath, normalPath } from '../../../../services/data/host-path.ts'
+import { isScratchMount } from '../../../../services/data/scratch-mount.ts'
 
 /** Describes each anonymous volume that a slot has had to replace with a new one. */
 export function lostVolumes(

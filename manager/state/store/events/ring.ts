@@ -1,6 +1,6 @@
 import type { Event, EventFields, StoreTransaction } from '../../../../proto/index.ts'
 import { DESCRIPTORS } from '../../../../services/kinds/descriptors.ts'
-import { causeText, eventMessage } from '../../../../services/model/event.ts'
+import { causeText, eventMessage } from '../../../../services/events/event.ts'
 import { ownerOf } from '../../owner.ts'
 import { timeOf } from '../kinds.ts'
 import type { StoreChange } from '../types.ts'
@@ -33,6 +33,7 @@ export class EventRing implements EventSink {
   #author = ''
   /** Returns the owner of the changed object. Called only for changes that emit events. */
   #owner = (): string => ''
+  #isCopy = (_stack: string): boolean => false
 
   constructor(events: readonly Event[] = [], max = EVENTS_MAX) {
     this.#events = [...events]
@@ -59,6 +60,7 @@ export class EventRing implements EventSink {
     this.#author = author
     this.#atMs = 0
     for (const action of actions) this.#atMs = Math.max(this.#atMs, timeOf(action))
+    this.#isCopy = stack => Boolean(facts.byName('stack', stack)[0]?.clone)
     for (const change of changes) {
       this.#owner = () => ownerOfChange(facts, change)
       emitChangeEvents(change, facts, this)
@@ -69,6 +71,7 @@ export class EventRing implements EventSink {
   tell(subject: EventSubject, action: string, given?: Partial<EventFields>, cause?: Cause): void {
     const fields = given ? { ...NO_FIELDS, ...given } : NO_FIELDS
     const version = this.#version
+    const owner = this.#owner()
     this.#events.push({
       version,
       position: this.#position,
@@ -86,7 +89,8 @@ export class EventRing implements EventSink {
       causeVersion: cause ? this.#kept(cause.id) : 0,
       author: this.#author,
       askedDriver: subject.askedDriver ?? '',
-      owner: this.#owner(),
+      owner,
+      ...(subject.kind !== 'task' && this.#isCopy(owner) && { ofCopy: true }),
       fields,
       causeFields: cause?.fields ?? null,
     })

@@ -15,8 +15,8 @@ import { mayStart } from './start.ts'
 import { classify, type SlotMember, type SlotState } from './state.ts'
 import { needsSuccessor, restartLabel, successorOf } from './successor.ts'
 import { type Wait, WaitReason } from '../../../../proto/index.ts'
-import { taskName } from '../../../../services/model/task.ts'
-import { isLasting } from '../../../../services/model/wait.ts'
+import { taskName } from '../../../../services/task/task.ts'
+import { isLasting } from '../../../../services/wait/wait.ts'
 
 /** These waits also hold up drains and moves, which have no update to report them. */
 const TASK_WAITS: ReadonlySet<WaitReason> = new Set([

@@ -1,6 +1,6 @@
 // Finds the members that an update must repair without waiting for a turn.
 import type { Task } from '../../../../proto/index.ts'
-import { isWorkingMember } from '../../../../services/model/group-members.ts'
+import { isWorkingMember } from '../../../../services/group/members.ts'
 import type { PlanDraft } from '../draft.ts'
 import { type TaskSlot, wanted } from '../slots.ts'
 

@@ -1,11 +1,10 @@
 // The data that a slot keeps on its node.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { claimedPaths, mayWriteTo, mountedVolumes } from '../../../../services/data/selections.ts'
+import { isSystemPath } from '../../../../services/data/host-path.ts'
+import { dataSlotName, observedState } from '../../../../services/task/task.ts'
 import { ownCopy } from '../../../data/paths/home.ts'
-import { userOf } from '../../../data/paths/task-paths.ts'
-import { claimedPaths } from '../../../data/paths/record.ts'
-import { mayWriteTo, mountedVolumes } from '../../../data/volumes/mounted.ts'
+import { userOf } from '../../../data/paths/users.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { PlanDraft } from '../draft.ts'
 
@@ -27,8 +26,8 @@ export function hasTakenData({ situation }: PlanDraft, task: Task, next: Task): 
 /** Whether the store records the task's node as the home of data that belongs to its slot. */
 export function isDataHome(tx: ReadTx, task: Task): boolean {
   const copies = [
-    ...mountedVolumes(task).map(({ name, owner }) =>
-      tx.byName('volume', name)[0]?.copies.find(copy => copy.owner === owner),
+    ...mountedVolumes(task).map(({ name }) =>
+      tx.byName('volume', name)[0]?.copies.find(copy => copy.owner === dataSlotName(task)),
     ),
     ...claimedPaths(task).map(({ path }) =>
       ownCopy(tx.get('path', path)?.copies ?? [], userOf(task)),

@@ -2,16 +2,16 @@
 // fallbacks that allow for that.
 // @see docs/design/tasks.md#lost-nodes
 import { NodeState, type Task } from '../../../../proto/index.ts'
-import { keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
-import { overlapConflict } from '../../../../services/model/overlap.ts'
-import { isFallbackTask } from '../../../../services/model/task-withdrawal.ts'
-import { byAge, isDesired } from '../../../../services/model/task.ts'
-import { CLOCK_TOLERANCE_MS } from '../../../loops/past-times.ts'
+import { keptVolumesOf } from '../../../../services/data/kept-volumes.ts'
+import { overlapConflict } from '../../../../services/task/overlap.ts'
+import { isFallbackTask } from '../../../../services/task/withdrawal.ts'
+import { byAge, isDesired } from '../../../../services/task/task.ts'
+import { CLOCK_TOLERANCE_MS } from '../../../controller/past-times.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, mayBeRunning, type TaskSlot } from '../slots.ts'
 import { hasTakenData } from './local-data.ts'
-import { hasExclusiveVolume } from '../../../../services/model/fencing.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
+import { hasExclusiveVolume } from '../../../../services/data/fencing.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
 import { mayUseVolumes } from '../../../data/volumes/exclusive.ts'
 import { hasWritableMount } from '../../../data/unfenced.ts'
 

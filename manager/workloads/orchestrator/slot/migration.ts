@@ -1,10 +1,10 @@
 // A running migration is not moved, because a second copy would work on the same database, and a
 // rollback runs none.
 import type { Task } from '../../../../proto/index.ts'
-import { isExecuting, runsOnce } from '../../../../services/model/migrations.ts'
+import { isExecuting, runsOnce } from '../../../../services/release/migrations.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
-import { isRollback } from '../../../../services/model/update.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 
 export function isRunningMigration(draft: PlanDraft, task: Task): boolean {
   const mayEnd = draft.isJob || task.spec?.restart?.condition

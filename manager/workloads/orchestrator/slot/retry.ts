@@ -1,9 +1,9 @@
 // When a slot tries again after a task has terminated.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import { crashesAfter, restartDelayMs } from '../../../../services/model/crash.ts'
-import { lackedData } from '../../../../services/model/missing-data.ts'
-import { mayRestart } from '../../../../services/model/restart.ts'
-import { hasCompleted, appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
+import { crashesAfter, restartDelayMs } from '../../../../services/task/crash.ts'
+import { lackedData } from '../../../../services/data/missing-data.ts'
+import { mayRestart } from '../../../../services/task/restart.ts'
+import { hasCompleted, appliedAtMs, byAge, observedState } from '../../../../services/task/task.ts'
 import { isFromFuture, type PlanDraft } from '../draft.ts'
 import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { isExcluded } from '../global.ts'

@@ -1,13 +1,13 @@
 // Why a successor has no node: it needs what other tasks hold, or no node can run it.
 import { NodeState, type Task, TaskState } from '../../../../proto/index.ts'
-import { isImageKnown } from '../../../../services/model/standby.ts'
+import { isImageKnown } from '../../../../services/task/standby.ts'
 import {
   createdAtMs,
   holdsResources,
   isDesired,
   isUnschedulable,
   observedState,
-} from '../../../../services/model/task.ts'
+} from '../../../../services/task/task.ts'
 import { isWrittenOff } from '../../../gate/handover.ts'
 import { isFromFuture, type PlanDraft } from '../draft.ts'
 import { type TaskSlot } from '../slots.ts'

@@ -8,11 +8,11 @@ import {
   WaitReason,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { keptVolumesOf, unusedVolumesOf } from '../../../../services/model/kept-volumes.ts'
-import { exclusiveReason, overlapConflict } from '../../../../services/model/overlap.ts'
-import { byAge, holdsResources, observedState } from '../../../../services/model/task.ts'
+import { keptVolumesOf, unusedVolumesOf } from '../../../../services/data/kept-volumes.ts'
+import { exclusiveReason, overlapConflict } from '../../../../services/task/overlap.ts'
+import { byAge, holdsResources, observedState } from '../../../../services/task/task.ts'
 import { boundPortProblem } from '../../../../services/net/reserved-ports.ts'
-import { passGate } from '../../../gate/handover.ts'
+import { isUpdate, passGate } from '../../../gate/handover.ts'
 import type { PlannedStop } from '../../../gate/stop.ts'
 import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { isExcluded } from '../global.ts'
@@ -21,13 +21,14 @@ import { awaitsDaemon, daemonWait, migrationWait } from '../update/wait.ts'
 import { violatesConstraints } from './cause.ts'
 import { hasTakenData } from './local-data.ts'
 import { isUnconfirmed, awaitsUnfencedWriter } from './lost-node.ts'
-import { migrationDeadlineMs } from '../../../../services/model/migrations.ts'
+import { migrationDeadlineMs } from '../../../../services/release/migrations.ts'
 import { isRunningMigration, isUndoneMigration } from './migration.ts'
 import { awaitsRetry, hasFinished, isFreeAttempt } from './retry.ts'
 import { fitsNowhere, fitsOnlyInstead } from './room.ts'
 import type { SlotMember, SlotState } from './state.ts'
 import { awaitGroup } from '../group-check.ts'
 import { waitsForSlotData } from '../../../data/slot-data.ts'
+import { sharesAllMounts } from '../../../../services/data/shared-data.ts'
 
 export interface SlotStop extends PlannedStop {
   /** Set if the task is exchanged for one that shares its predecessor's room. */
@@ -92,10 +93,15 @@ function ended({ task, cause }: SlotMember, state: SlotState): Verdict | undefin
 /** A newer task that must not overlap with this one has its data, or is allowed to start. */
 function overtaken({ task, cause }: SlotMember, state: SlotState): Verdict | undefined {
   if (!mayBeRunning(task)) return undefined
+  const isStaying = !cause || isUpdate({ cause, predecessor: task })
   for (const { task: next } of state.members) {
-    if (byAge(task, next) >= 0 || !(mayBeRunning(next) || hasTakenData(state.draft, task, next)))
-      continue
-    const conflict = overlapConflict(state.gate.spec, task, next)
+    if (byAge(task, next) >= 0) continue
+    const hasData = hasTakenData(state.draft, task, next)
+    if (!hasData && !mayBeRunning(next)) continue
+    const keepsData = isStaying && !hasData
+    // If a later spec has withdrawn the declaration under which both started, the gate decides.
+    if (keepsData && sharesAllMounts(next.spec)) continue
+    const conflict = overlapConflict(state.gate.spec, task, next, keepsData)
     if (!conflict) continue
     // A drain that discards the data is still a planned change.
     const isInevitable = cause !== 'drain' || mayBeRunning(next)
@@ -151,7 +157,7 @@ function noRoom({ task }: SlotMember, state: SlotState): Verdict | undefined {
   // Other moves are optional, and are cancelled instead.
   const mustLeave = predecessor.cause === 'update' || predecessor.task.displaced
   const lacksRoom =
-    overlapConflict(gate.spec, predecessor.task, task) !== undefined ||
+    overlapConflict(gate.spec, predecessor.task, task, Boolean(mustLeave)) !== undefined ||
     (mustLeave && fitsOnlyInstead(draft, task, [predecessor.task]))
   return lacksRoom ? { cause: 'surplus', removes: true, lacksRoom } : undefined
 }

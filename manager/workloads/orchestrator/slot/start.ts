@@ -1,9 +1,9 @@
 // Decides when a task with desired state READY is started.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import { isEngineDown } from '../../../../services/model/node.ts'
-import { overlapConflict } from '../../../../services/model/overlap.ts'
-import { stopDeadlineMs } from '../../../../services/model/task-withdrawal.ts'
-import { byAge, createdAtMs, holdsResources, isDesired } from '../../../../services/model/task.ts'
+import { isEngineDown } from '../../../../services/node/node.ts'
+import { overlapConflict } from '../../../../services/task/overlap.ts'
+import { stopDeadlineMs } from '../../../../services/task/withdrawal.ts'
+import { byAge, createdAtMs, holdsResources, isDesired } from '../../../../services/task/task.ts'
 import { isWrittenOff, orderOf } from '../../../gate/handover.ts'
 import { isFromFuture } from '../draft.ts'
 import { isStopped } from '../slots.ts'

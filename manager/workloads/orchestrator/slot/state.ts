@@ -1,7 +1,7 @@
 // Classifies a slot's tasks, once for each decision.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import type { ReplacementCause } from '../../../../services/model/stop-cause.ts'
-import { holdsResources } from '../../../../services/model/task.ts'
+import type { ReplacementCause } from '../../../../services/task/stop-cause.ts'
+import { holdsResources } from '../../../../services/task/task.ts'
 import type { GateContext } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'

@@ -1,7 +1,7 @@
 // Decides whether a slot gets a new task.
 import { type Task, TaskState } from '../../../../proto/index.ts'
-import { lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { lastHolder, willBeReplaced } from '../../../../services/task/restart.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import type { PlanDraft } from '../draft.ts'
 import type { NewTask } from '../new-task.ts'
 import { onDrainedNode, onLostNode } from '../task-node.ts'

@@ -1,14 +1,14 @@
 // Which failures of new tasks count against an update.
 import { type Task } from '../../../../proto/index.ts'
-import { isFailure, mayRestart } from '../../../../services/model/restart.ts'
-import { hasCompleted, appliedAtMs, isDesired, byAge } from '../../../../services/model/task.ts'
+import { isFailure, mayRestart } from '../../../../services/task/restart.ts'
+import { hasCompleted, appliedAtMs, isDesired, byAge } from '../../../../services/task/task.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
 import { isRunning, type TaskSlot } from '../slots.ts'
-import { blameFor, NODE_REPORT_MS } from '../../../../services/model/excuses.ts'
-import { hasCrashed } from '../../../../services/model/crash.ts'
-import { publishedTcpPorts } from '../../../../services/model/listening.ts'
-import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { blameFor, NODE_REPORT_MS } from '../../../../services/release/excuses.ts'
+import { hasCrashed } from '../../../../services/task/crash.ts'
+import { publishedTcpPorts } from '../../../../services/task/listening.ts'
+import { WATCH_MS } from '../../../../services/release/working-revision.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 
 /**

@@ -3,7 +3,7 @@
 import { make } from '../../../../proto/codec.ts'
 import { type TaskSpec, v1 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { holdsResources, isDesired } from '../../../../services/model/task.ts'
+import { holdsResources, isDesired } from '../../../../services/task/task.ts'
 import type { PlanDraft } from '../draft.ts'
 
 export function adoptConstraints(draft: PlanDraft): void {
@@ -16,8 +16,7 @@ export function adoptConstraints(draft: PlanDraft): void {
     if (!spec || !isDesired(task) || !holdsResources(task) || draft.runsWorking(task)) continue
     if (equal(spec.placement?.constraints ?? [], constraints) || draft.isDirty(task)) continue
     const placement = make(v1.Placement, { ...spec.placement, constraints })
-    const next = adopted.get(spec) ?? { ...spec, placement }
-    adopted.set(spec, next)
+    const next = adopted.getOrInsertComputed(spec, () => ({ ...spec, placement }))
     draft.setSpec(task, next)
   }
 }

@@ -1,15 +1,15 @@
 // Removes a global service from the nodes that its new constraints exclude. These tasks have no
 // successor in their own slot, so they stay until the new revision works on another node.
 import { type Task, TaskState, type Wait, WaitReason } from '../../../../proto/index.ts'
-import { awaitsEligibleNode } from '../../../../services/model/global.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
+import { awaitsEligibleNode } from '../../../../services/service/global.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
 import {
   appliedAtMs,
   isDesired,
   isRunnable,
   isVacating,
   observedState,
-} from '../../../../services/model/task.ts'
+} from '../../../../services/task/task.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
 import { isStopped } from '../slots.ts'

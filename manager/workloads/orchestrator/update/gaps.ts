@@ -1,20 +1,20 @@
 // A slot whose task has stopped first is in a gap until its successor runs. Turns limit how many
 // successors an update creates, but those may all become prepared at once, so gaps are limited too.
 import { type Task, UpdateOrder, WaitReason } from '../../../../proto/index.ts'
-import { stopFirstCause, wasStoppedFirst } from '../../../../services/model/stop-cause.ts'
-import { isFailure } from '../../../../services/model/restart.ts'
-import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/model/task.ts'
+import { stopFirstCause, wasStoppedFirst } from '../../../../services/task/stop-cause.ts'
+import { isFailure } from '../../../../services/task/restart.ts'
+import { appliedAtMs, byAge, isDesired, taskLabel } from '../../../../services/task/task.ts'
 import {
   mayFailRevision,
   servesErrors,
   VERDICT_WAIT_MS,
-} from '../../../../services/model/working-revision.ts'
+} from '../../../../services/release/working-revision.ts'
 import { type GateContext, gapLimit, isStopFirstMove } from '../../../gate/handover.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable } from '../global.ts'
-import { isPaused } from '../../../../services/model/update.ts'
+import { isPaused } from '../../../../services/release/update.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
-import { isWorkingMember } from '../../../../services/model/group-members.ts'
+import { isWorkingMember } from '../../../../services/group/members.ts'
 import { runTimeMs } from '../../rollout/working.ts'
 import { isOfNewRevision } from './blame.ts'
 import { fileRollbackWait } from './wait.ts'

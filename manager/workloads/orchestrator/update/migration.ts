@@ -1,21 +1,17 @@
 // Records the slots whose data may no longer fit the working revision. Skein cannot see whether a
 // program has migrated its data, so it assumes that any other image has.
-import { make } from '../../../../proto/codec.ts'
-import { type Service, type Task, TaskState, v1 } from '../../../../proto/index.ts'
-import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { isCanarySlot } from '../../../../services/model/rollout.ts'
-import { behavesAlike, hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { isImageKnown } from '../../../../services/model/standby.ts'
-import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { slotName, workingService } from '../../../../services/model/working-revision.ts'
-import { LIMITS, serviceBytes } from '../../../../services/spec/limits.ts'
-import { hasWorked } from '../../rollout/working.ts'
+import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
+import { isSystemPath } from '../../../../services/data/host-path.ts'
+import { isCanarySlot } from '../../../../services/release/rollout.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
+import { isImageKnown } from '../../../../services/task/standby.ts'
+import { writtenVolumes } from '../../../../services/task/shutdown.ts'
+import { isDesired, observedState } from '../../../../services/task/task.ts'
+import { isRollback } from '../../../../services/release/update.ts'
+import { slotName } from '../../../../services/release/working-revision.ts'
 import type { ReconcileInput } from '../plan.ts'
 import { mayBeRunning } from '../slots.ts'
-import { writesData } from '../../../../services/model/written-data.ts'
+import { writesUnsharedData } from '../../../../services/data/written-data.ts'
 
 type MigrationFacts = Pick<
   ReconcileInput,
@@ -24,7 +20,7 @@ type MigrationFacts = Pick<
 
 /** Returns the same service if there is nothing to record. */
 export function withMigrations(input: ReconcileInput): Service {
-  const service = withAdoptedUpdate(input)
+  const { service } = input
   const { watch } = service
   if (!watch) return service
   const migrated = migratedTasks(service, input)
@@ -49,7 +45,10 @@ export function migratedTasks(service: Service, input: MigrationFacts): readonly
   const held = new Set(holders.map(slotName))
   const changed = tasks
     .filter(task => isChanged(task) && !isCanarySlot(rollout, task.slot) && mayHaveRun(task))
-    .filter(task => writesData(task) || (watch.hookRan && !held.has(slotName(task))))
+    .filter(
+      task =>
+        writesUnsharedData(service.spec, task) || (watch.hookRan && !held.has(slotName(task))),
+    )
   // A migration that was rolled back must not run again, even if the earlier one fails.
   const undone = isRollback(service) && input.isMigration ? tasks : []
   return [...changed, ...undone, ...tasksWithoutData(input, service)]
@@ -73,30 +72,4 @@ export function mayHaveRun(task: Task): boolean {
   if (task.status?.runningAtMs || state === TaskState.FAILED || state === TaskState.COMPLETE)
     return true
   return mayBeRunning(task) && (state >= TaskState.READY || isImageKnown(task, []))
-}
-
-/** Gives an update that a 0.4 leader began a working revision, for the slots that still run it. */
-function withAdoptedUpdate({ service, tasks, nodes, nowMs }: ReconcileInput): Service {
-  const { spec, previousSpec: workingSpec, previousSpecVersion: workingVersion } = service
-  if (service.rollbackVersion !== undefined || service.watch || isRollback(service)) return service
-  if (!(isUpdating(service) || isPaused(service)) || behavesAlike(spec, workingSpec)) return service
-  const blank = make(v1.RevisionWatch, { workingVersion, startedAtMs: nowMs })
-  const working = workingService({ ...service, workingSpec, watch: blank })
-  if (!working || serviceBytes(spec) + 2 * serviceBytes(workingSpec) > 2 * LIMITS.specBytes.most)
-    return service
-  const old = tasks
-    .filter(task => isDesired(task) && hasWorked(task, nowMs))
-    .filter(task => !isDirty(task, working, nodes.get(task.nodeId)))
-  if (old.length === 0) return service
-  const held = new Set(old.map(slotName))
-  const hookRan = Boolean(spec?.rollout?.before)
-  // The upgrade must not replace a task that works, or that is about to.
-  const mayReturn = isPaused(service) && !hookRan
-  const slots = tasks
-    .filter(task => !isCanarySlot(service.rollout, task.slot))
-    .filter(task => !mayReturn || writesData(task) || (isDesired(task) && hasWorked(task, nowMs)))
-    .map(slotName)
-  const migratedSlots = [...new Set(slots)].filter(slot => !held.has(slot))
-  const watch = { ...blank, migratedSlots, hookRan }
-  return { ...service, workingSpec, watch, rollbackVersion: 0 }
 }

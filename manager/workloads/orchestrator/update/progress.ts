@@ -1,12 +1,12 @@
 // Derives from a slot's tasks how far the update has got there, so that a new leader can continue.
 import { Monitoring, RestartCondition, type Task, TaskState } from '../../../../proto/index.ts'
-import { restartCondition } from '../../../../services/model/completion.ts'
-import { isHealthOverdue } from '../../../../services/model/first-health.ts'
-import { hasFailedToListen } from '../../../../services/model/listening.ts'
-import { lackedData } from '../../../../services/model/missing-data.ts'
-import { isMonitored } from '../../../../services/model/monitor.ts'
-import { hasOldFiles } from '../../../../services/model/outdated.ts'
-import { isFailure, lastHolder, mayRestart } from '../../../../services/model/restart.ts'
+import { restartCondition } from '../../../../services/task/completion.ts'
+import { isHealthOverdue } from '../../../../services/data/first-health.ts'
+import { hasFailedToListen } from '../../../../services/task/listening.ts'
+import { lackedData } from '../../../../services/data/missing-data.ts'
+import { isMonitored } from '../../../../services/release/monitor.ts'
+import { hasOldFiles } from '../../../../services/task/outdated.ts'
+import { isFailure, lastHolder, mayRestart } from '../../../../services/task/restart.ts'
 import {
   appliedAtMs,
   createdAtMs,
@@ -14,15 +14,15 @@ import {
   isRunnable,
   isUnschedulable,
   observedState,
-} from '../../../../services/model/task.ts'
-import { isRollback } from '../../../../services/model/update.ts'
+} from '../../../../services/task/task.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onLostNode } from '../task-node.ts'
 import { isRunning, isStopped, mayBeRunning, type TaskSlot, wanted } from '../slots.ts'
 import { isInGap } from './gaps.ts'
 import { isExcused } from './blame.ts'
 import { hasWaited } from '../slot/room.ts'
-import { LOOP_FROM } from '../../../../services/model/crash.ts'
+import { LOOP_FROM } from '../../../../services/task/crash.ts'
 import { hasMovedPort } from '../../../../services/routes/moving.ts'
 
 /**
@@ -175,8 +175,9 @@ export function reachedAtMs(task: Task): number | undefined {
 /**
  * Whether the task exited before it started running, or within `monitorMs` of starting. Unlike in
  * Swarm, tasks that the managers stopped (SHUTDOWN) or that were on a lost node (ORPHANED) are not
- * failures, because they reveal nothing about the new version. Report timestamps are only used for
- * agents from earlier releases, which do not confirm the monitoring period.
+ * failures, because they reveal nothing about the new version. Report timestamps are only used if
+ * the agent has not monitored the task: it was created without a monitoring period, or has been
+ * unhealthy since it started.
  */
 function hasFailed(task: Task, monitorMs: number): boolean {
   const state = observedState(task)

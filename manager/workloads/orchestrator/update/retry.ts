@@ -2,11 +2,11 @@
 // longer count. It must still begin with the slots that it has already taken down. Otherwise every
 // attempt would stop another healthy replica.
 import { TaskState } from '../../../../proto/index.ts'
-import { hasCrashed } from '../../../../services/model/crash.ts'
-import { isMonitored } from '../../../../services/model/monitor.ts'
+import { hasCrashed } from '../../../../services/task/crash.ts'
+import { isMonitored } from '../../../../services/release/monitor.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, isStopped, type TaskSlot, wanted } from '../slots.ts'
-import { hasFailedToListen } from '../../../../services/model/listening.ts'
+import { hasFailedToListen } from '../../../../services/task/listening.ts'
 
 /**
  * Returns the state in which an earlier attempt has left an up-to-date slot, or undefined if the

@@ -1,14 +1,14 @@
 // An update that lowers a reservation releases the difference, and other tasks may take it. Holding
 // it instead would stall a deploy that shrinks one service to make room for another.
 // @see docs/design/fallback.md#which-revision-a-slot-runs
-import { isRollback } from '../../../../services/model/update.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 import { demandOf } from '../../../../services/resource/demand.ts'
 import { commonResources, fits } from '../../../../services/resource/resource.ts'
 import type { PlanDraft } from '../draft.ts'
 import { fitsNowhere, hasWaited } from '../slot/room.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
-import { isUnschedulable } from '../../../../services/model/task.ts'
-import { isLastResort } from '../../../../services/model/working-revision.ts'
+import { isUnschedulable } from '../../../../services/task/task.ts'
+import { isLastResort } from '../../../../services/release/working-revision.ts'
 
 /** Gives a returning task that fits nowhere the CPU and memory reservations that its slot has. */
 export function fitReturningTask(draft: PlanDraft, stored: TaskSlot): void {

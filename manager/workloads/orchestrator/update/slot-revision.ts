@@ -1,25 +1,25 @@
 // Decides which slots run the working revision instead of the newest one.
 // @see docs/design/fallback.md#which-revision-a-slot-runs
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
-import { isHealthOverdue } from '../../../../services/model/first-health.ts'
-import { hasFailedToListen } from '../../../../services/model/listening.ts'
-import { hasOldFiles, isDirty } from '../../../../services/model/outdated.ts'
-import { exclusiveReason } from '../../../../services/model/overlap.ts'
-import { isFailure, lastHolder, willBeReplaced } from '../../../../services/model/restart.ts'
-import { maxReplicas } from '../../../../services/model/service.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { appliedAtMs, byAge, observedState } from '../../../../services/model/task.ts'
-import { isPaused } from '../../../../services/model/update.ts'
+import { pathsOfTask } from '../../../../services/data/selections.ts'
+import { withKeptVolumes } from '../../../../services/data/inherited-volumes.ts'
+import { isHealthOverdue } from '../../../../services/data/first-health.ts'
+import { hasFailedToListen } from '../../../../services/task/listening.ts'
+import { hasOldFiles, isDirty } from '../../../../services/task/outdated.ts'
+import { exclusiveUpdateReason } from '../../../../services/task/overlap.ts'
+import { isFailure, lastHolder, willBeReplaced } from '../../../../services/task/restart.ts'
+import { maxReplicas } from '../../../../services/service/service.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
+import { appliedAtMs, byAge, observedState } from '../../../../services/task/task.ts'
+import { isPaused } from '../../../../services/release/update.ts'
 import {
   hasFailedAsWhole,
   hasFailedRevision,
   isMigrated,
   mayReturn,
   workingService,
-} from '../../../../services/model/working-revision.ts'
+} from '../../../../services/release/working-revision.ts'
 import { hasYielded } from '../../../gate/predecessors.ts'
-import { pathsOfTask } from '../../../data/paths/task-paths.ts'
 import type { PlanDraft } from '../draft.ts'
 import type { NewTask } from '../new-task.ts'
 import { onDrainedNode, onLostNode } from '../task-node.ts'
@@ -34,9 +34,9 @@ import {
   type TaskSlot,
   wanted,
 } from '../slots.ts'
-import { hasRunOnOtherData, writesData } from '../../../../services/model/written-data.ts'
+import { hasRunOnOtherData, writesUnsharedData } from '../../../../services/data/written-data.ts'
 import { isCrash } from './blame.ts'
-import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
+import { stopFirstCause } from '../../../../services/task/stop-cause.ts'
 
 /** The pause before a return, if the old task made way for the new one or could not start. */
 const RETURN_DELAY_MS = 20_000
@@ -98,7 +98,7 @@ function mayRunWorking(
   if (slot.tasks.some(task => runs(draft, task, working))) return true
   // Any other slot may share migrated data, or be a writer that the revision did not declare.
   const isDeclared =
-    exclusiveReason(workingSpec) === '' || slot.slot <= (maxReplicas(workingSpec) ?? 0)
+    exclusiveUpdateReason(workingSpec) === '' || slot.slot <= (maxReplicas(workingSpec) ?? 0)
   return mayReturn(working) && isDeclared
 }
 
@@ -121,17 +121,16 @@ function afterFailure(view: SlotView): Choice {
   const isFailing =
     hasFailedAsWhole(draft.service) || slot.tasks.some(task => isCrash(draft, slot, task))
   const works = (task: Task): boolean => !isOld(task) && isRunning(task) && !isFailing
-  if (isStartingOnData(last) || (live.some(works) && !isStopped(last)))
+  if (isStartingOnData(draft.service, last) || (live.some(works) && !isStopped(last)))
     return runs(draft, last, draft.service) ? 'new' : 'working'
   const wasTried = slot.tasks.some(task => byAge(last, task) < 0 && isOld(task) && isFailure(task))
   return wasTried ? 'working' : 'return'
 }
 
 /** A task that has used up its time, and is unhealthy or listens on other ports, has failed. */
-function isStartingOnData(task: Task): boolean {
-  if (!mayBeRunning(task) || isRunning(task) || !writesData(task) || cannotBePrepared(task))
-    return false
-  if (isHealthOverdue(task)) return false
+function isStartingOnData({ spec }: Service, task: Task): boolean {
+  if (!mayBeRunning(task) || isRunning(task) || cannotBePrepared(task)) return false
+  if (!writesUnsharedData(spec, task) || isHealthOverdue(task)) return false
   return !(hasFailedToListen(task) && task.status?.container?.listeners?.ports.length)
 }
 

@@ -7,12 +7,19 @@ import {
   type Task,
   type UpdateConfig,
 } from '../../../../proto/index.ts'
-import { CONFIRM_LIMIT_MS } from '../../../../services/model/monitor.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isRunnable, isDesired, taskName } from '../../../../services/model/task.ts'
-import { isPaused, isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { revertTarget } from '../../../../services/model/revert-target.ts'
+import { CONFIRM_LIMIT_MS } from '../../../../services/release/monitor.ts'
+import { rolloutOf } from '../../../../services/release/rollout-record.ts'
+import { reasonOf } from '../../../../services/release/rollout-text.ts'
+import { isRunnable, isDesired, taskName } from '../../../../services/task/task.ts'
+import { isPaused, isRollback, isUpdating } from '../../../../services/release/update.ts'
+import { revertTarget } from '../../../../services/release/revert-target.ts'
+import {
+  type ReleaseCause,
+  releaseCauseText,
+  taskOfCause,
+} from '../../../../services/release/cause.ts'
+import { judge } from '../../../../services/release/judge.ts'
+import { RELEASE_POLICIES } from '../../../../services/release/policies.ts'
 import { type RolloutEvent, transition } from '../../rollout/machine.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isServiceable, skippedNodesText } from '../global.ts'
@@ -21,8 +28,8 @@ import { excludedTasks } from './excluded.ts'
 import { awaitsSuccessor, progressOf, reachedAtMs, type SlotProgress } from './progress.ts'
 import { chooseTurns, type UpdateTurns } from './turns.ts'
 import { completionObstacle, fileRollbackWait, reportWait } from './wait.ts'
-import { type RevisionFailure, revisionFailure } from './verdict.ts'
-import { failsHealthCheck } from '../../../../services/model/group-health.ts'
+import { updateEvidence } from './evidence.ts'
+import { failsHealthCheck } from '../../../../services/group/health.ts'
 import { hasMovedPort } from '../../../../services/routes/moving.ts'
 import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
 
@@ -41,9 +48,9 @@ export function stepUpdate(draft: PlanDraft, all: readonly TaskSlot[]): UpdateTu
   const hasExcluded = excludedTasks(draft).some(task => isDesired(task) && draft.isDirty(task))
   if (!isUpdating(draft.service) && (hasExcluded || needsUpdate(draft, progress)))
     raise(draft, { kind: 'replace' })
-  const failure = revisionFailure(draft, progress)
-  if (failure) fail(draft, failure)
-  if (failure || !isUpdating(draft.service)) return undefined
+  const cause = judge(updateEvidence(draft, progress), RELEASE_POLICIES.update)
+  if (cause) fail(draft, cause)
+  if (cause || !isUpdating(draft.service)) return undefined
   if (hasFormer && progress.length === 0 && draft.service.spec?.mode === 'global')
     reportWait(draft, draft.waitFor(WaitReason.WAIT_CONSTRAINTS))
   else if (!hasExcluded && isDone(progress)) complete(draft, progress, draft.updateConfig)
@@ -84,9 +91,14 @@ function isDone(progress: readonly SlotProgress[]): boolean {
 }
 
 /** Pauses or rolls back the update, even if it had already completed. */
-function fail(draft: PlanDraft, failure: RevisionFailure): void {
+function fail(draft: PlanDraft, cause: ReleaseCause): void {
   if (!isUpdating(draft.service) && !isRollback(draft.service)) raise(draft, { kind: 'replace' })
   const { service, updateConfig, situation } = draft
+  const failure = {
+    taskId: taskOfCause(cause)?.id ?? '',
+    failure: releaseCauseText(cause),
+    ...(cause.kind === 'failedPeer' && { name: cause.service }),
+  }
   const mayRollBack = rollsBackOnFailure(service, updateConfig)
   const target = revertTarget(service)
   const missing = service.previousSpec

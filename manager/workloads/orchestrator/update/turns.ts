@@ -1,7 +1,7 @@
 // Chooses the slots with which an update continues. A slot counts towards `parallelism` until its
 // new task has started or exited, and for the `delay` period after that.
-import { taskLabel } from '../../../../services/model/task.ts'
-import { crashText } from '../../../../services/model/crash.ts'
+import { taskLabel } from '../../../../services/task/task.ts'
+import { crashText } from '../../../../services/task/crash.ts'
 import type { PlanDraft } from '../draft.ts'
 import { isRunning, keyOf, type SlotKey, wanted } from '../slots.ts'
 import { excludedTurns, placementObstacle } from './excluded.ts'
@@ -10,7 +10,7 @@ import type { SlotProgress } from './progress.ts'
 import { earlierAttempt, isFailingSlot } from './retry.ts'
 import { turnObstacle } from './wait.ts'
 import { isBrokenMember } from '../slot/group.ts'
-import { isLastResort } from '../../../../services/model/working-revision.ts'
+import { isLastResort } from '../../../../services/release/working-revision.ts'
 import { type Task, type Wait, WaitReason } from '../../../../proto/index.ts'
 
 export interface UpdateTurns {

@@ -1,23 +1,22 @@
 // Why an update does not begin with a slot, and how it shows what it is waiting for.
-import { isLastResort } from '../../../../services/model/working-revision.ts'
+import { isLastResort } from '../../../../services/release/working-revision.ts'
 import { RolloutCode, type Task, type Wait, WaitReason } from '../../../../proto/index.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isRollback, isUpdating } from '../../../../services/model/update.ts'
-import { migrationDeadlineMs } from '../../../../services/model/migrations.ts'
+import { rolloutOf } from '../../../../services/release/rollout-record.ts'
+import { reasonOf } from '../../../../services/release/rollout-text.ts'
+import { isRollback, isUpdating } from '../../../../services/release/update.ts'
+import { migrationDeadlineMs } from '../../../../services/release/migrations.ts'
 import { isRunningMigration } from '../slot/migration.ts'
-import { taskLabel } from '../../../../services/model/task.ts'
+import { taskLabel } from '../../../../services/task/task.ts'
 import { transition } from '../../rollout/machine.ts'
 import type { PlanDraft } from '../draft.ts'
 import { onDrainedNode, onLostNode } from '../task-node.ts'
 import { isRunning, type TaskSlot, wanted } from '../slots.ts'
 import { ANONYMOUS_VOLUME_WAIT_MS, awaitsReturn } from '../slot/lost-node.ts'
-import { withKeptVolumes } from '../../../../services/model/inherited-volumes.ts'
-import { supports } from '../../../../proto/log-format.ts'
-import { waitText, waitToStore } from '../../../../services/model/wait.ts'
+import { withKeptVolumes } from '../../../../services/data/inherited-volumes.ts'
+import { waitText, waitToStore } from '../../../../services/wait/wait.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { nodeName } from '../../../../services/model/object-names.ts'
-import { updateWait } from '../../../../services/model/stored-waits.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
+import { updateWait } from '../../../../services/wait/stored.ts'
 
 const RECHECK_MS = 2_000
 
@@ -107,8 +106,7 @@ export function unreportedTask(draft: PlanDraft, slot: TaskSlot): Task | undefin
       isRunning(task) &&
       !task.status?.anonymousVolumes &&
       !onLostNode(draft, task) &&
-      !onDrainedNode(draft, task) &&
-      supports(draft.node(task.nodeId)?.description, 'keptVolumes'),
+      !onDrainedNode(draft, task),
   )
 }
 

@@ -8,7 +8,7 @@ import type {
 } from '../../../../proto/index.ts'
 import { responsesOf } from '../../../../services/routes/counters.ts'
 import { NO_RESPONSES } from '../responses.ts'
-import { STRAY_MAX } from './error-rate.ts'
+import { STRAY_MAX } from '../../../../services/release/error-rate.ts'
 
 /** A revision works if it has this many successes in a row, or twice as many among few errors. */
 const SUCCESSES_MIN = 10

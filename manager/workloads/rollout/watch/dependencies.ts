@@ -1,21 +1,21 @@
 // The services whose outage could make a good revision fail.
-// @see docs/design/fallback.md#excuses
+// @see docs/design/judge.md#excuses
 import { memoized } from '../../../../runtime/collections.ts'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { hasCrashed, STABLE_RUN_MS } from '../../../../services/model/crash.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { WAIT_LIMIT_MS } from '../../../../services/model/rollout.ts'
-import { isJob } from '../../../../services/model/service.ts'
+import { hasCrashed, STABLE_RUN_MS } from '../../../../services/task/crash.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { WAIT_LIMIT_MS } from '../../../../services/release/rollout.ts'
+import { isJob } from '../../../../services/service/service.ts'
 import {
   appliedAtMs,
   hasCompleted,
   isDesired,
   observedState,
-} from '../../../../services/model/task.ts'
-import { isUnfinished } from '../../../../services/model/deploy-outcome.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+} from '../../../../services/task/task.ts'
+import { isUnfinished } from '../../../../services/release/deploy-outcome.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { newestRevisionOf, partsOf, servicesOf, stackOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf, partsOf, servicesOf, stackOf } from '../../../revisions/stacks.ts'
 import { needsService, withPrerequisites } from '../../../gate/dependents.ts'
 
 /** How long one outage of a dependency or a node excuses failures. */
@@ -103,16 +103,52 @@ export function restartingUntilMs(
   startedAtMs: number,
   symptom: FailureSymptom,
 ): number {
+  return restartOf(tx, service, startedAtMs, symptom).untilMs
+}
+
+/**
+ * Returns the name of the service whose outage excuses a crash, or '' if the store shows none, as
+ * when a node has only just stopped responding.
+ */
+export function excusingService(
+  tx: ReadTx,
+  service: Service,
+  startedAtMs: number,
+  crashedAtMs: number,
+): string {
+  const { neighbor, untilMs } = restartOf(tx, service, startedAtMs, 'crashes')
+  const cause =
+    dependenciesOf(tx, service).find(
+      each => crashedAtMs <= troubledUntilMs(tx, each, startedAtMs),
+    ) ?? (crashedAtMs <= untilMs ? neighbor : undefined)
+  return cause ? nameOf(cause) : ''
+}
+
+interface NeighborRestart {
+  readonly neighbor?: Service
+  readonly untilMs: number
+}
+
+/** Returns the restart of a neighbor that ends last. */
+function restartOf(
+  tx: ReadTx,
+  service: Service,
+  startedAtMs: number,
+  symptom: FailureSymptom,
+): NeighborRestart {
   // A neighbor that depends on the service starts after it, so the service must be able to run
   // without it. Its restart therefore cannot explain a crash, but it can explain failed requests.
   const mayBeCause = (neighbor: Service): boolean =>
     symptom === 'errors' || !isLongRunning(service) || !needsService(tx, neighbor, service)
   return neighborsOf(tx, service)
     .filter(each => !isFailingRelease(tx, each))
-    .reduce((atMs, each) => {
-      const untilMs = troubledUntilMs(tx, each, startedAtMs, hasOverlapped(tx, each))
-      return untilMs > atMs && mayBeCause(each) ? untilMs : atMs
-    }, 0)
+    .reduce<NeighborRestart>(
+      (last, neighbor) => {
+        const untilMs = troubledUntilMs(tx, neighbor, startedAtMs, hasOverlapped(tx, neighbor))
+        return untilMs > last.untilMs && mayBeCause(neighbor) ? { neighbor, untilMs } : last
+      },
+      { untilMs: 0 },
+    )
 }
 
 /** If one deploy breaks two neighbors, excusing each with the other would delay both rollbacks. */

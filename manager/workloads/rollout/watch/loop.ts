@@ -1,9 +1,9 @@
 import type { Service } from '../../../../proto/index.ts'
 import { detach } from '../../../../runtime/detach.ts'
-import { isPaused } from '../../../../services/model/update.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
-import { Reconciler } from '../../../loops/reconciler.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
+import { isPaused } from '../../../../services/release/update.ts'
+import type { LeaderLoop, LoopDeps } from '../../../controller/loop.ts'
+import { Reconciler } from '../../../controller/reconciler.ts'
+import type { LoopWriter } from '../../../controller/writer.ts'
 import type { AgentStreamDeps } from '../../../nodes/dispatcher/streams.ts'
 import { RevisionObserver, type WatchEvidence } from './observer.ts'
 

@@ -10,11 +10,11 @@ import {
 } from '../../../../proto/index.ts'
 import { withTimeout } from '../../../../runtime/deadline.ts'
 import { hasCode } from '../../../../runtime/errors.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { isFailure } from '../../../../services/model/restart.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { appliedAtMs, isRunningAsDesired } from '../../../../services/model/task.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { isFailure } from '../../../../services/task/restart.ts'
+import { isRolloutHeld } from '../../../../services/release/rollout.ts'
+import { appliedAtMs, isRunningAsDesired } from '../../../../services/task/task.ts'
 import { queryNode } from '../../../nodes/query-node.ts'
 import { ResponseSampler, type SamplerDeps } from '../response-sampler.ts'
 import { NO_RESPONSES } from '../responses.ts'
@@ -24,6 +24,7 @@ import {
   dependenciesOf,
   isInAtomicDeploy,
   EXCUSE_MAX_MS,
+  excusingService,
   type FailureSymptom,
   neighborsOf,
   POSTPONE_MAX_MS,
@@ -34,7 +35,7 @@ import {
   WATCH_MS,
   workingService,
   watchConfig,
-} from '../../../../services/model/working-revision.ts'
+} from '../../../../services/release/working-revision.ts'
 import { hasDefaultMonitor } from '../../../../services/spec/default-monitor.ts'
 import {
   failingResponses,
@@ -42,7 +43,7 @@ import {
   LASTING_MS,
   type ResponseSample,
   toleratedShare,
-} from './error-rate.ts'
+} from '../../../../services/release/error-rate.ts'
 
 /** How much later than its client a dependency may be reported as failed. */
 const REPORT_MS = 1_500
@@ -57,7 +58,13 @@ const SHARE_STEP = 0.1
 export type WatchEvidence = Partial<
   Pick<
     RevisionWatch,
-    'checkedAtMs' | 'excusedAtMs' | 'postponedAtMs' | 'responses' | 'doubtful' | 'completedAtMs'
+    | 'checkedAtMs'
+    | 'excusedAtMs'
+    | 'excusedBy'
+    | 'postponedAtMs'
+    | 'responses'
+    | 'doubtful'
+    | 'completedAtMs'
   >
 >
 
@@ -112,10 +119,14 @@ export class RevisionObserver {
     const times = failed.map(appliedAtMs).filter(atMs => Math.abs(clock.now() - atMs) >= REPORT_MS)
     if (times.length === 0 || this.#troubledUntilMs(service) === undefined) return {}
     const checkedAtMs = times.reduce((a, b) => Math.max(a, b))
-    const excusing = (untilMs: number): WatchEvidence => ({
-      checkedAtMs,
-      excusedAtMs: Math.max(watch.excusedAtMs, Math.min(checkedAtMs, untilMs)),
-    })
+    const excusing = (untilMs: number): WatchEvidence => {
+      const excusedAtMs = Math.min(checkedAtMs, untilMs)
+      if (excusedAtMs <= watch.excusedAtMs) return { checkedAtMs }
+      const excusedBy = store.view(tx =>
+        excusingService(tx, service, watch.startedAtMs, excusedAtMs),
+      )
+      return { checkedAtMs, excusedAtMs, excusedBy }
+    }
     const responds = await this.#probeNodes(store.view(tx => dependenciesOf(tx, service)))
     const troubledUntilMs = responds ? (this.#troubledUntilMs(service) ?? 0) : Infinity
     const firstAtMs = times

@@ -1,14 +1,14 @@
 // Determines which of a stack's data its backups include.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { type CheckpointData, type Stack, v1, type Volume } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { volumesOfSlot } from '../../../state/kept-volume-objects.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { stackData } from '../../checkpoints/coverage.ts'
-import { findDestination } from '../../../../services/model/backup-destinations.ts'
-import { CLUSTER_REPOSITORY } from '../../../../services/model/backup-repository.ts'
-import { settingsVolume } from '../../../../services/model/stack-backup.ts'
+import { stackData } from '../../../data/checkpoints/coverage.ts'
+import { findDestination } from '../../../../services/backup/destinations.ts'
+import { CLUSTER_REPOSITORY } from '../../../../services/backup/repository.ts'
+import { settingsVolume } from '../../../../services/backup/stack-backup.ts'
 import { uncoveredReason } from '../../../../services/format/checkpoint.ts'
 
 export interface BackedUpVolume {
@@ -18,6 +18,7 @@ export interface BackedUpVolume {
   readonly name: string
   /** See VolumeBackup.repositoryName. */
   readonly repositoryName: string | undefined
+  readonly location: CheckpointData
 }
 
 export interface StackBackupData {
@@ -30,8 +31,11 @@ const { Reason } = v1.UncoveredData
 export const SEVERAL_NODES = 'it can have a different copy on each node'
 export const EXCLUDED = uncoveredReason(Reason.EXCLUDED)
 
-export function backedUpData(tx: ReadTx, stack: Stack): StackBackupData {
-  const exclude = stack.backupSettings?.exclude ?? []
+export function backedUpData(
+  tx: ReadTx,
+  stack: Stack,
+  exclude: readonly string[] = stack.backupSettings?.exclude ?? [],
+): StackBackupData {
   const { covered, uncovered } = stackData(tx, nameOf(stack), { exclude, isForBackup: true })
   const omitted = new Map(uncovered.map(each => [each.name, uncoveredReason(each.reason)]))
   const volumes = [...Map.groupBy(covered, each => each.volume).values()].flatMap(
@@ -40,7 +44,7 @@ export function backedUpData(tx: ReadTx, stack: Stack): StackBackupData {
       const volume = volumeOf(tx, data)
       const repositoryName = data.service === '' ? undefined : stableName(data)
       if (volume && !other && homeNodeIds(volume).join() === data.nodeId)
-        return { volume, name: data.name, repositoryName }
+        return { volume, name: data.name, repositoryName, location: data }
       omitted.set(data.name, SEVERAL_NODES)
       return []
     },
@@ -88,8 +92,8 @@ function volumeOf(tx: ReadTx, data: CheckpointData): Volume | undefined {
 }
 
 /** An anonymous volume's name differs between clusters, so its backups use its slot and target. */
-function stableName({ service, slot, target }: CheckpointData): string {
+export function stableName({ service, slot, target }: CheckpointData): string {
   const path = target.replaceAll(/[^a-zA-Z0-9]/g, '-').slice(0, 100)
-  const hash = createHash('sha256').update(target).digest('hex').slice(0, 6)
-  return `${service}.${slot}${path}-${hash}`
+  const digest = hash('sha256', target).slice(0, 6)
+  return `${service}.${slot}${path}-${digest}`
 }

@@ -9,20 +9,15 @@ import {
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import {
-  backupsOf,
-  destinationName,
-  mapBackups,
-} from '../../../../services/model/backup-destinations.ts'
-import { PATH_LABEL, volumeOfMount } from '../../../../services/model/bound-volume.ts'
-import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
-import { isGlobal } from '../../../../services/model/service.ts'
-import { settingsVolume, withBackupSettings } from '../../../../services/model/stack-backup.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
+import { backupsOf, destinationName, mapBackups } from '../../../../services/backup/destinations.ts'
+import { PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isGlobal } from '../../../../services/service/service.ts'
+import { settingsVolume, withBackupSettings } from '../../../../services/backup/stack-backup.ts'
 import { usesDefaultPassword } from '../../../data/volumes/backup/default-password.ts'
 import { canSplit } from '../../../data/volumes/backup/single-copy.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
-import { earlierManager } from '../../../state/earlier-manager.ts'
-import { requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import {
   type ApplyBackupSettings,
@@ -33,8 +28,7 @@ import type { DeclaredStack } from '../model/declared.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { backedUpData, holderRisks, omissionWarnings, EXCLUDED, SEVERAL_NODES } from './data.ts'
-import { NO_FAILOVER } from '../../../../services/model/volume-policy.ts'
-import { isAnonymousMount } from '../../../../services/model/kept-volumes.ts'
+import { NO_FAILOVER } from '../../../../services/backup/volume-policy.ts'
 
 const EXCLUDED_MAX = 1_000
 const NO_SETTINGS = make(v1.StackBackupSettings, {})
@@ -78,26 +72,16 @@ export function deployStackBackup(
   })
 }
 
-/** @throws StatusError InvalidArgument, or FailedPrecondition if a leader of 0.5 could drop them */
+/** @throws StatusError InvalidArgument */
 export function storeBackupSettings(tx: Tx, stack: Stack): void {
-  const reject = (code: 'InvalidArgument' | 'FailedPrecondition', problem: string): never => {
-    throw new StatusError(code, `stack ${nameOf(stack)}: ${problem}`)
+  const reject = (problem: string): never => {
+    throw new StatusError('InvalidArgument', `stack ${nameOf(stack)}: ${problem}`)
   }
   if (stack.backupSettings) {
-    const manager = earlierManager(tx)
-    if (manager)
-      reject(
-        'FailedPrecondition',
-        `a backup of a whole stack requires 0.6 or later on every manager; upgrade manager ${nodeName(manager)}`,
-      )
-    requireFeature(tx, 'backupDestinations', 'backups of a whole stack')
     if (backupsOf(stack.backupSettings).some(({ before }) => before !== ''))
-      reject('InvalidArgument', "a command before the backup belongs in a volume's own settings")
+      reject("a command before the backup belongs in a volume's own settings")
     if (stack.backupSettings.exclude.length > EXCLUDED_MAX)
-      reject(
-        'InvalidArgument',
-        `too much data is excluded from backups (limit ${EXCLUDED_MAX} names)`,
-      )
+      reject(`too much data is excluded from backups (limit ${EXCLUDED_MAX} names)`)
   }
   tx.update('stack', stack)
 }
@@ -148,17 +132,15 @@ function writtenData(
   service: Service,
   paths: readonly PathLocation[],
 ): readonly { readonly name: string; readonly isSplit: boolean }[] {
-  return (service.spec?.task?.container?.mounts ?? []).flatMap(mount => {
-    if (mount.readOnly) return []
+  return claimsOfSpec(service.spec?.task).flatMap(({ kind, name, writes, isFixed, mount }) => {
+    if (!writes || !isFixed) return []
     const isOnEachNode = service.spec !== null && isGlobal(service.spec)
-    const name = volumeOfMount(mount)?.name
-    if (!name) {
-      const path = paths.find(each => each.path !== '' && each.path === mount.source)
-      if (path) return { name: path.name, isSplit: isOnEachNode || path.nodeId === '' }
-      const anonymous = `${nameOf(service)}:${mount.target}`
-      return isAnonymousMount(mount) ? { name: anonymous, isSplit: isOnEachNode } : []
+    if (kind === 'anonymous')
+      return { name: `${nameOf(service)}:${mount.target}`, isSplit: isOnEachNode }
+    if (kind === 'path') {
+      const path = paths.find(each => each.path === mount.source)
+      return path ? { name: path.name, isSplit: isOnEachNode || path.nodeId === '' } : []
     }
-    if (name.includes('{{')) return []
     const volume =
       tx.byName('volume', name)[0] ?? make(v1.Volume, { spec: { annotations: { name } } })
     const isSplit = isOnEachNode || canSplit(tx, volume, service)

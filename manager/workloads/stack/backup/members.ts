@@ -14,23 +14,23 @@ import {
   destinationName,
   findDestination,
   withDestinations,
-} from '../../../../services/model/backup-destinations.ts'
+} from '../../../../services/backup/destinations.ts'
 import {
   CLUSTER_REPOSITORY,
   destinationOf,
   parseTargetReference,
-} from '../../../../services/model/backup-repository.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { hasOwnSchedule, settingsVolume } from '../../../../services/model/stack-backup.ts'
+} from '../../../../services/backup/repository.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { hasOwnSchedule, settingsVolume } from '../../../../services/backup/stack-backup.ts'
 import { withSettings } from '../../../data/volumes/backup/settings.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
 import { tasksThatUsed } from '../../../data/volumes/users.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
-import { OperationRunner } from '../../../loops/operations.ts'
+import type { LeaderLoop, LoopDeps } from '../../../controller/loop.ts'
+import { OperationRunner } from '../../../controller/operations.ts'
 import { isKeptVolume } from '../../../state/kept-volume-objects.ts'
 import type { ReadTx, StoreChange, Tx } from '../../../state/store/types.ts'
 import { type BackedUpVolume, backedUpData } from './data.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 
 export function stackBackupMembers(deps: LoopDeps): LeaderLoop {
   const { store, clock } = deps

@@ -14,21 +14,21 @@ import {
   type VolumeBackup,
 } from '../../../../proto/index.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
-import { backupsOf } from '../../../../services/model/backup-destinations.ts'
-import { volumeOfMount } from '../../../../services/model/bound-volume.ts'
+import { backupsOf } from '../../../../services/backup/destinations.ts'
+import { volumeOfMount } from '../../../../services/data/bound-volume.ts'
 import {
   isAnonymousMount,
   isScratchTarget,
   keptVolumesOf,
-} from '../../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { desiredReplicas, isJob } from '../../../../services/model/service.ts'
-import { isDesired, isSameSlot, observedState } from '../../../../services/model/task.ts'
-import { isRemote } from '../../../../services/model/volume-driver.ts'
-import { hasFallenBack } from '../../../../services/model/working-revision.ts'
+} from '../../../../services/data/kept-volumes.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { desiredReplicas, isJob } from '../../../../services/service/service.ts'
+import { isDesired, isSameSlot, observedState } from '../../../../services/task/task.ts'
+import { isRemote } from '../../../../services/data/volume-driver.ts'
+import { hasFallenBack } from '../../../../services/release/working-revision.ts'
 import type { BackupGap } from '../../../../services/status/backups.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { partsOf, revisionsOf } from '../../revisions/stacks.ts'
+import { partsOf, revisionsOf } from '../../../revisions/stacks.ts'
 import { adoptablePaths } from '../paths/adopt.ts'
 import { recordedLocations } from '../paths/known-locations.ts'
 import { backedUpData } from './data.ts'

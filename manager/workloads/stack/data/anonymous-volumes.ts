@@ -4,11 +4,11 @@
 import type { Mount, Service, ServiceSpec } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { ANONYMOUS_LABEL } from '../../../../services/compose/stack.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { isActive } from '../../../../services/model/task.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { isActive } from '../../../../services/task/task.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { DeclaredService } from '../model/declared.ts'
-import { isAnonymousMount } from '../../../../services/model/kept-volumes.ts'
+import { isAnonymousMount } from '../../../../services/data/kept-volumes.ts'
 
 export interface KeptAnonymous {
   readonly services: readonly DeclaredService[]

@@ -13,9 +13,10 @@ import {
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { describePolicy, policyOf } from '../../../../services/model/volume-policy.ts'
-import { isRemote } from '../../../../services/model/volume-driver.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { describePolicy, policyOf } from '../../../../services/backup/volume-policy.ts'
+import { isRemote } from '../../../../services/data/volume-driver.ts'
 import {
   backupsOf,
   findDestination,
@@ -23,19 +24,17 @@ import {
   mapBackups,
   narrowedTo,
   withDestinations,
-} from '../../../../services/model/backup-destinations.ts'
-import { withPolicyDefaults, requireWorkingFailover } from '../../failover/policy.ts'
-import { serviceVolumes } from '../../../data/volumes/mounted.ts'
+} from '../../../../services/backup/destinations.ts'
+import { withPolicyDefaults, requireWorkingFailover } from '../../../relocation/failover/policy.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import { foldName, nameOf } from '../../../state/store/kinds.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import {
   removedSchedules,
   requireValidDestinations,
 } from '../../../data/volumes/backup/destinations.ts'
-import { failoverBackup } from '../../failover/backups.ts'
-import { withOwnSettings } from '../../../../services/model/stack-backup.ts'
+import { failoverBackup } from '../../../relocation/failover/backups.ts'
+import { withOwnSettings } from '../../../../services/backup/stack-backup.ts'
 
 /**
  * Applies the settings to a volume that is narrowed to one destination. If they change, checks that
@@ -104,7 +103,7 @@ export function withDeclared(
 ): Volume {
   const matches = backupsOf(declared).map(({ repository }) => findDestination(volume, repository))
   const undeclared = backupsOf(volume).filter(each => !matches.includes(each))
-  const isFirstPolicy = volume.policyStack === '' && mayWrite(tx, 'backupDestinations')
+  const isFirstPolicy = volume.policyStack === ''
   const kept = undeclared.filter(({ manual, everyMs }) => manual || (isFirstPolicy && everyMs > 0))
   const replaced = undeclared.filter(each => !kept.includes(each))
   const applied = backupsOf(declared).map((settings, at) => {
@@ -116,7 +115,7 @@ export function withDeclared(
     ...applied,
     ...kept.map(each => ({ ...each, manual: true })),
   ])
-  requireValidDestinations(tx, after)
+  requireValidDestinations(after)
   return after
 }
 

@@ -1,9 +1,9 @@
 // Catches mistakes in a deploy that would give data a second writer, or leave it behind.
 import type { Service, ServiceSpec } from '../../../../proto/index.ts'
-import { writableCopies } from '../../../../services/model/carried-files.ts'
-import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { desiredReplicas, isGlobal, isJob } from '../../../../services/model/service.ts'
+import { writableCopies } from '../../../../services/project/carried-files.ts'
+import { normalPath, pathsOverlap } from '../../../../services/data/host-path.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { desiredReplicas, isGlobal, isJob } from '../../../../services/service/service.ts'
 import { repositoryOf } from '../../../../services/spec/image.ts'
 import {
   type DataMount,
@@ -12,12 +12,13 @@ import {
   holdersOf,
   mountChangeWarnings,
 } from '../../../data/mount-changes.ts'
-import { leftVolumesText } from '../../../data/left-volumes.ts'
+import { leftVolumesText, SET_ASIDE_ADVICE } from '../../../data/left-volumes.ts'
 import type { DataRisk } from '../../../data/risks.ts'
 import { imageOf } from '../../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { perSlotWarnings } from '../../../data/volumes/replica-copies.ts'
 import type { ServicesBefore } from '../model/comparison.ts'
+import type { DeclaredStack } from '../model/declared.ts'
 import { findHandovers, type ServiceHandover } from '../model/holdings.ts'
 
 /**
@@ -62,7 +63,7 @@ export function dataWarnings(
   earlier: readonly Service[],
   declared: ServicesBefore,
   passed: ReadonlyMap<string, readonly string[]>,
-  converted: ReadonlySet<string> | undefined,
+  { convertedSources: converted, isRollback }: DeclaredStack,
 ): readonly string[] {
   const added = addedServices(tx, declared)
   const missed = [...declared].flatMap(([id, before]) => {
@@ -77,7 +78,7 @@ export function dataWarnings(
     if (remainsInStack(tx, old.id)) return []
     const [left] = leftAnonymousTexts(tx, old)
     if (left === undefined) return []
-    const renamed = added.filter(service => hasSameRepository(old, service))
+    const renamed = added.filter(service => hasSameRepository(old, service) && !isRollback)
     return [
       `service ${nameOf(old)}: ${left}`,
       ...renamed.map(each => `service ${nameOf(each)}: starts with new, empty anonymous volumes`),
@@ -96,10 +97,10 @@ export function dataWarnings(
 
 /** Describes the anonymous volumes that a removed service leaves behind. */
 export function leftAnonymousTexts(tx: ReadTx, { keptVolumes }: Service): readonly string[] {
-  const left = leftVolumesText(tx, keptVolumes?.slots ?? [])
+  const left = leftVolumesText(tx, keptVolumes?.slots ?? [], SET_ASIDE_ADVICE)
   if (left === '') return []
   return [
-    `no other service inherits its anonymous volumes, and a rollback does not bring them back. ${left}`,
+    `no other service inherits its anonymous volumes. They are set aside, and a rollback brings them back. ${left}`,
   ]
 }
 
@@ -138,7 +139,7 @@ function leftOverWriters(old: Service, added: Service): readonly DataRisk[] {
   return sharedData(old, added).map(([, ours]) => ({
     service: nameOf(added),
     kind: 'second-writer',
-    text: `${ours.location} is also written by service ${nameOf(old)}, which is not in the file but keeps running. If you renamed the service, deploy with --prune. To run both, declare both in the file`,
+    text: `${ours.location} is also written by service ${nameOf(old)}, which this deploy omits but leaves running. If you renamed the service, deploy with --prune. To run both, declare both in the file, and enable their profiles`,
   }))
 }
 

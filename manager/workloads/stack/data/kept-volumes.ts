@@ -1,24 +1,21 @@
 // Makes the services of a deploy keep or renew their anonymous volumes.
-import type { Service, Task } from '../../../../proto/index.ts'
+import type { Service } from '../../../../proto/index.ts'
 import { isExplicitStartFirst } from '../../../../services/spec/default-order.ts'
-import { supports } from '../../../../proto/log-format.ts'
-import { normalPath } from '../../../../services/model/host-path.ts'
+import { normalPath } from '../../../../services/data/host-path.ts'
 import {
   hasExplicitMount,
   isAnonymousMount,
   isRenewedSpec,
   isScratchTarget,
   withRenewal,
-} from '../../../../services/model/kept-volumes.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { maxReplicas, isGlobal, isJob } from '../../../../services/model/service.ts'
+} from '../../../../services/data/kept-volumes.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { maxReplicas, isGlobal, isJob } from '../../../../services/service/service.ts'
 import { REMOUNT_ADVICE, leftVolumesText } from '../../../data/left-volumes.ts'
 import { KEPT_SLOTS_MAX } from '../../../state/kept-volumes.ts'
-import { mayWrite, requireFeature } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { isActive } from '../../../../services/model/task.ts'
+import { isRolloutHeld } from '../../../../services/release/rollout.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 
 /** Whether the deploy has to replace the service's tasks to give them new anonymous volumes. */
@@ -33,8 +30,6 @@ export function deployKeptVolumes(
   before: ReadonlyMap<string, Service | undefined>,
   plan: StackPlanBuilder,
 ): void {
-  if (declared.renewsVolumes) requireFeature(tx, 'keptVolumes', 'deploys with --renew-anon-volumes')
-  const isSupported = mayWrite(tx, 'keptVolumes')
   for (const [id, stored] of before) {
     const service = tx.get('service', id)
     if (!service?.spec || isJob(service.spec)) continue
@@ -47,12 +42,12 @@ export function deployKeptVolumes(
     // --renew-anon-volumes may discard volumes.
     const isCancelled = stored?.keptVolumes?.renewal && (endsRenewal || isRolloutHeld(stored))
     const renewal = isRenewed ? (service.spec.task?.forceUpdate ?? 0) : 0
-    if (isSupported && (isRenewed || isCancelled || !service.keptVolumes))
+    if (isRenewed || isCancelled || !service.keptVolumes)
       tx.update('service', withRenewal(service, renewal))
     const targets = anonymousVolumeTargets(service, declared).join(', ')
     if (targets === '') continue
     const subject = `service ${nameOf(service)}: the anonymous volume at ${targets}`
-    if (isSupported && !isRenewed && !isGlobal(service.spec))
+    if (!isRenewed && !isGlobal(service.spec))
       plan.remark([
         `${subject} keeps its replica on one node once it has data, even while that node is down; mount a tmpfs there if the data is not needed`,
       ])
@@ -60,9 +55,7 @@ export function deployKeptVolumes(
       ? [
           `is replaced by a new one, and a rollback does not bring the old one back. ${leftVolumesText(tx, slots) || REMOUNT_ADVICE}`,
         ]
-      : isSupported
-        ? [...keptVolumeRisks(tx, service)]
-        : ['is lost with its task until you run skein upgrade --finish and deploy again']
+      : [...keptVolumeRisks(tx, service)]
     const isRestored = declared.restoredCheckpointId !== undefined
     if (crossesRenewal && !isRestored && slots.some(slot => !slot.predatesRenewal))
       texts.unshift(
@@ -78,7 +71,7 @@ function isRollbackAcrossRenewal(stored: Service | undefined, declared: Declared
   return !isRenewedSpec(stored, target?.spec.task)
 }
 
-function keptVolumeRisks(tx: ReadTx, { id, spec }: Service): readonly string[] {
+function keptVolumeRisks(tx: ReadTx, { spec }: Service): readonly string[] {
   if (!spec) return []
   const risks: string[] = []
   if (isExplicitStartFirst(spec.update))
@@ -87,14 +80,6 @@ function keptVolumeRisks(tx: ReadTx, { id, spec }: Service): readonly string[] {
     )
   if ((maxReplicas(spec) ?? tx.list('node').length) > KEPT_SLOTS_MAX)
     risks.push(`is kept for only ${KEPT_SLOTS_MAX} tasks`)
-  const losesVolumes = ({ nodeId }: Task): boolean => {
-    const description = tx.get('node', nodeId)?.description
-    return Boolean(description) && !supports(description, 'keptVolumes')
-  }
-  if (tx.tasksOfService(id).filter(isActive).some(losesVolumes))
-    risks.push(
-      'is lost with its task on nodes that run an earlier release; run skein upgrade first',
-    )
   return risks
 }
 

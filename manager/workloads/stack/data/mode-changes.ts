@@ -8,25 +8,29 @@ import {
   type SlotVolumes,
   type StepMark,
 } from '../../../../proto/index.ts'
+import {
+  declaredSharing,
+  mayWriteTo,
+  serviceVolumes,
+} from '../../../../services/data/selections.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { hasKeptVolumes } from '../../../../services/model/kept-volumes.ts'
-import { nodeNameOf, nameOf } from '../../../../services/model/object-names.ts'
+import { hasKeptVolumes } from '../../../../services/data/kept-volumes.ts'
+import { nodeNameOf, nameOf } from '../../../../services/kinds/object-names.ts'
 import {
   changesMode,
   desiredReplicas,
   isGlobal,
   isJob,
-} from '../../../../services/model/service.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { byAge, isRunnable, isSameSlot } from '../../../../services/model/task.ts'
+} from '../../../../services/service/service.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
+import { byAge, isRunnable, isSameSlot } from '../../../../services/task/task.ts'
 import { copiesAfter } from '../../../data/volumes/home.ts'
-import { declaredSharing, mayWriteTo, serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { tasksUsing } from '../../../data/volumes/users.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import type { ServicesBefore } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
+import { dataLeftBehind } from '../../../../services/stack/step-marks.ts'
 import { ensureVolume } from '../../../data/volumes/driver-options.ts'
 
 interface ModeChange {

@@ -2,14 +2,13 @@
 // name, so deploying it while that project runs would give a database two writers.
 import type { ServiceSpec } from '../../../../proto/index.ts'
 import { asObject } from '../../../../runtime/json.ts'
+import { pathsOfService, serviceVolumeClaims } from '../../../../services/data/selections.ts'
 import { TASK_ID_LABEL } from '../../../../services/docker/containers/labels.ts'
-import { COMPOSE_LABEL, STACK_LABEL } from '../../../../services/model/compose-project.ts'
-import { nodeNameOf, specName } from '../../../../services/model/object-names.ts'
+import { COMPOSE_LABEL, STACK_LABEL } from '../../../../services/project/compose-project.ts'
+import { nodeNameOf, specName } from '../../../../services/kinds/object-names.ts'
 import { repositoryOf } from '../../../../services/spec/image.ts'
-import { pathsOfService } from '../../../data/paths/task-paths.ts'
 import type { DataRisk } from '../../../data/risks.ts'
 import type { VolumeDiscoveryDeps } from '../../../data/volumes/discovery.ts'
-import { literalVolumes } from '../../../data/volumes/mounted.ts'
 import { queryEngine, nodesWithEngine } from '../../../nodes/engines/engine-query.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'
@@ -131,9 +130,8 @@ function startsWithEngine(inspected: unknown): boolean {
   return asObject(policy)['Name'] === 'always'
 }
 
-function writtenVolumeNames({ task }: ServiceSpec): readonly string[] {
-  const mounts = task?.container?.mounts ?? []
-  return literalVolumes(mounts.filter(mount => !mount.readOnly))
+function writtenVolumeNames(spec: ServiceSpec): readonly string[] {
+  return serviceVolumeClaims(spec).flatMap(({ name, writes }) => (writes ? name : []))
 }
 
 function writtenPaths(spec: ServiceSpec): readonly string[] {

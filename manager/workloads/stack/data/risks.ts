@@ -5,6 +5,7 @@ import { type DataRisk, rejectRisks } from '../../../data/risks.ts'
 import { serviceRisks } from '../../../data/service-risks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { leftOverWriterRisks } from './checks.ts'
+import { returnedVolumeRisks } from './returning-volumes.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 
@@ -38,6 +39,7 @@ function deployRisks(
   return [
     ...(declared.outsideWriters ?? []),
     ...leftOverWriterRisks(tx, earlier, before),
+    ...returnedVolumeRisks(tx, declared.name, before),
     ...serviceRisks(tx, before, declared.isRollback, declared.images),
   ]
 }

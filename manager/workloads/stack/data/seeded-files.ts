@@ -8,13 +8,13 @@ import {
   type Volume,
   v1,
 } from '../../../../proto/index.ts'
-import { volumeOfMount, PATH_LABEL } from '../../../../services/model/bound-volume.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { isReverting } from '../../../../services/model/seed.ts'
+import { volumeOfMount, PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { isReverting } from '../../../../services/project/seed.ts'
 import { beginRevert, versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
-import { newestRevisionOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf } from '../../../revisions/stacks.ts'
 
 export interface SeededFileChanges {
   /** A step for each path that a rollback restores. The client reports the files that it copies. */

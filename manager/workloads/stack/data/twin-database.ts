@@ -1,8 +1,8 @@
 // `docker stack deploy` sends one service at a time, so a renamed service looks like a new one.
 import type { Service } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { commonDatabaseMount, storedRecords } from '../../../../services/model/databases.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { commonDatabaseMount, storedRecords } from '../../../../services/data/databases.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { DataRisk } from '../../../data/risks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { hasSameRepository, shouldKeepRunning } from './checks.ts'

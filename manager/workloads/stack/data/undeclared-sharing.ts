@@ -1,15 +1,20 @@
 // Docker Compose gives the replicas of a service one volume, and Swarm gives them one per node.
 // Either guess can lose data, so the file has to say which it means.
 // @see docs/workloads/volumes.md#replicas
-import { type Mount, MountType, type Service } from '../../../../proto/index.ts'
+import type { Service } from '../../../../proto/index.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
 import { objectError } from '../../../../runtime/errors.ts'
-import { PATH_LABEL } from '../../../../services/model/bound-volume.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isJob, maxReplicas } from '../../../../services/model/service.ts'
+import type { DataClaim } from '../../../../services/data/claims.ts'
+import {
+  declaredSharing,
+  serviceVolumeClaims,
+  serviceVolumes,
+} from '../../../../services/data/selections.ts'
+import { PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isJob, maxReplicas } from '../../../../services/service/service.ts'
 import { declaresCopies, volumeKey } from '../../../data/volumes/added-replicas.ts'
-import { lastSlotHome } from '../../../data/volumes/layout-notices.ts'
-import { declaredSharing, literalVolumes, serviceVolumes } from '../../../data/volumes/mounted.ts'
+import { slotHome } from '../../../data/volumes/slot-home.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../model/comparison.ts'
 
@@ -34,13 +39,13 @@ export function checkDeclaredSharing(tx: ReadTx, { declared, before }: StackComp
 /** Returns the named volumes that several replicas write to, without a word on how. */
 function undeclaredVolumes({ spec }: Service): ReadonlySet<string> {
   if (!spec || isJob(spec) || (maxReplicas(spec) ?? 1) < 2) return new Set()
-  const isOpen = (mount: Mount): boolean =>
-    mount.type === MountType.VOLUME &&
-    !mount.readOnly &&
+  const isOpen = ({ kind, name, writes, mount }: DataClaim): boolean =>
+    kind === 'named' &&
+    writes &&
     !(PATH_LABEL in mount.volumeLabels) &&
     !declaresCopies(spec, mount) &&
-    declaredSharing(spec.task, mount.source) === undefined
-  return new Set(literalVolumes(spec.task?.container?.mounts.filter(isOpen) ?? []))
+    declaredSharing(spec.task, name) === undefined
+  return new Set(serviceVolumeClaims(spec).flatMap(claim => (isOpen(claim) ? claim.name : [])))
 }
 
 /** Whether the replicas would get a copy each, which they have not had so far. */
@@ -57,7 +62,7 @@ function getsSeparateCopies(
   const hadReplicas = earlier?.spec && (maxReplicas(earlier.spec) ?? Infinity) > 1
   if (hadReplicas && serviceVolumes(earlier.spec).includes(name)) return false
   // No slot owns network storage, a volume that other services mount, or a sole unused copy.
-  return Boolean(lastSlotHome(tx, service, name).owner)
+  return Boolean(slotHome(tx, service, name).owner)
 }
 
 function choiceText({ spec }: Service, name: string): string {

@@ -2,9 +2,9 @@
 // @see docs/design/volumes.md#changed-driver-options
 import { type Mount, type Service, StackChange } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
-import { isRunnable } from '../../../../services/model/task.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { dataLeftBehind } from '../../../../services/stack/step-marks.ts'
+import { isRunnable } from '../../../../services/task/task.ts'
 import {
   isRemote,
   type DriverSettings,
@@ -13,13 +13,12 @@ import {
   isReplaceable,
   recreateAdvice,
   settingsOf,
-} from '../../../../services/model/volume-driver.ts'
+} from '../../../../services/data/volume-driver.ts'
 import { declaredMounts, ensureVolume } from '../../../data/volumes/driver-options.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { earlierManager } from '../../../state/earlier-manager.ts'
 
 interface VolumeUse {
   readonly service: Service
@@ -46,8 +45,7 @@ export function deployVolumeOptions(
     const old = outdated[0]?.mount
     const have = (old && !volume?.spec ? settingsOf(old) : volume?.spec) ?? want
     const isRecreatable = old && isMountOnly(have) && isReplaceable(settingsOf(old), want)
-    // A leader of 0.5 would leave some nodes with the old device, and others with the new one.
-    if (isRecreatable && !earlierManager(tx)) {
+    if (isRecreatable) {
       const record = ensureVolume(tx, old, `${declared.newId}-o${at}`)
       const spec = record.spec && { ...record.spec, ...want }
       // Recorded copies would tie the tasks to a node, although a share is reachable from any node.

@@ -9,11 +9,11 @@ import {
   type Task,
   v1,
 } from '../../../../proto/index.ts'
-import { normalPath } from '../../../../services/model/host-path.ts'
-import { dropsAnonymousMount, keptVolumesOf } from '../../../../services/model/kept-volumes.ts'
-import { nodeNameOf } from '../../../../services/model/object-names.ts'
-import { byAge, isServing } from '../../../../services/model/task.ts'
-import { isRemote } from '../../../../services/model/volume-driver.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
+import { normalPath } from '../../../../services/data/host-path.ts'
+import { dropsAnonymousMount, keptVolumesOf } from '../../../../services/data/kept-volumes.ts'
+import { nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { byAge, isServing } from '../../../../services/task/task.ts'
 import { addTo, memoized } from '../../../../runtime/collections.ts'
 import {
   type DataMount,
@@ -26,7 +26,7 @@ import {
   boundDirectory,
   volumeOfMount,
   PATH_LABEL,
-} from '../../../../services/model/bound-volume.ts'
+} from '../../../../services/data/bound-volume.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 
 /**
@@ -109,10 +109,8 @@ function homesOf(tx: ReadTx, mount: Mount): readonly string[] {
 const globalCopies = memoized((tasks: readonly Task[]): ReadonlyMap<string, readonly string[]> => {
   const nodeIds = new Map<string, string[]>()
   for (const { nodeId, spec } of tasks.filter(task => task.slot === 0 && isServing(task)))
-    for (const { type, source, readOnly, volumeDriver, volumeOptions } of spec?.container?.mounts ??
-      [])
-      if (type === MountType.VOLUME && !readOnly && !isRemote(volumeDriver, volumeOptions))
-        addTo(nodeIds, source, nodeId)
+    for (const { kind, name, writes, isRemote } of claimsOfSpec(spec))
+      if (kind === 'named' && writes && !isRemote) addTo(nodeIds, name, nodeId)
   return nodeIds
 })
 

@@ -2,26 +2,26 @@
 // tasks that the update would start.
 // @see docs/design/fallback.md
 import { type Service, type ServiceEffects, v1 } from '../../../../proto/index.ts'
-import { migrationJobOf } from '../../../../services/model/migrations.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { isRollback } from '../../../../services/model/update.ts'
+import { migrationJobOf } from '../../../../services/release/migrations.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 import {
   isLastResort,
   mayFailRevision,
   mayReturn,
-} from '../../../../services/model/working-revision.ts'
+} from '../../../../services/release/working-revision.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { sourcesTakenOver } from '../../orchestrator/facts.ts'
 import { migratedTasks } from '../../orchestrator/update/migration.ts'
 import { hasOlderImage } from '../../rollout/working.ts'
 import { runningTasks } from './order.ts'
-import { plannedSuccessor } from '../../../../services/model/planned-successor.ts'
+import { plannedSuccessor } from '../../../../services/task/planned-successor.ts'
 import { runsNewImage } from '../../rollout/step-data.ts'
 import { hooksOf } from '../../rollout/steps.ts'
 import { rollsBackOnFailure } from '../../rollout/failure-action.ts'
-import { hasHookBefore } from '../../../../services/model/pre-start.ts'
+import { hasHookBefore } from '../../../../services/release/pre-start.ts'
 
 const { OnFailure } = v1.ServiceEffects
 

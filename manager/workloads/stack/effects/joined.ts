@@ -1,9 +1,9 @@
 // A task that joins another task's namespaces stops with it, even if its own spec is unchanged.
 import { make } from '../../../../proto/codec.ts'
 import { type ServiceEffects, v1 } from '../../../../proto/index.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
+import { joinedService } from '../../../../services/service/joined.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { interruption } from '../../../../services/stack/step-marks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'

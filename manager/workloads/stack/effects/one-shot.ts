@@ -1,10 +1,10 @@
 // Says whether a deploy or rollback runs a service that completes, such as a migration or a seed.
 import { type Service, type ServiceEffects, v1 } from '../../../../proto/index.ts'
-import { staysCompleted } from '../../../../services/model/completion.ts'
-import { lastHolder } from '../../../../services/model/restart.ts'
-import { behavesAlike } from '../../../../services/model/same-tasks.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { byAge } from '../../../../services/model/task.ts'
+import { staysCompleted } from '../../../../services/task/completion.ts'
+import { lastHolder } from '../../../../services/task/restart.ts'
+import { behavesAlike } from '../../../../services/release/same-tasks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { byAge } from '../../../../services/task/task.ts'
 import { generatesFiles } from '../../../data/generated-files.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
@@ -47,7 +47,8 @@ export function oneShotEffects(
   }
 }
 
-function hasFinished(tx: ReadTx, { id, spec }: Service): boolean {
+/** Whether the service has tasks, all of which have completed and are not restarted. */
+export function hasFinished(tx: ReadTx, { id, spec }: Service): boolean {
   const slots = Map.groupBy(tx.tasksOfService(id).toSorted(byAge), task => task.slot || task.nodeId)
   const last = [...slots.values()].flatMap(slot => lastHolder(slot) ?? [])
   return last.length > 0 && last.every(task => staysCompleted(task, spec))

@@ -8,24 +8,24 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { make } from '../../../../proto/codec.ts'
-import type { MemberGroup } from '../../../../services/model/group.ts'
-import { plannedSuccessor } from '../../../../services/model/planned-successor.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { changesMode, desiredReplicas, isGlobal } from '../../../../services/model/service.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { portsConflict } from '../../../../services/model/port.ts'
+import type { MemberGroup } from '../../../../services/group/group.ts'
+import { plannedSuccessor } from '../../../../services/task/planned-successor.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { changesMode, desiredReplicas, isGlobal } from '../../../../services/service/service.ts'
+import { joinedService } from '../../../../services/service/joined.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { portsConflict } from '../../../../services/net/port.ts'
 import {
   byAge,
   isDesired,
   isRunningAsDesired,
   observedState,
-} from '../../../../services/model/task.ts'
-import { watchConfig } from '../../../../services/model/working-revision.ts'
+} from '../../../../services/task/task.ts'
+import { watchConfig } from '../../../../services/release/working-revision.ts'
 import { gapLimit, type HandoverOrder, orderOf } from '../../../gate/handover.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { capacityOutlook } from '../../scheduler/room.ts'
-import { changesByNode, modeConflict } from '../../../../services/model/mode-change.ts'
+import { capacityOutlook } from '../../../scheduler/room.ts'
+import { changesByNode, modeConflict } from '../../../../services/release/mode-change.ts'
 
 const { Order } = v1.ServiceEffects
 

@@ -2,39 +2,40 @@
 // @see docs/design/stacks.md#the-plan
 import { make } from '../../../../proto/codec.ts'
 import { type Service, type ServiceEffects, StackChange, v1 } from '../../../../proto/index.ts'
-import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
-import { groupsOf, type MemberGroup } from '../../../../services/model/group.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { changesMode, desiredReplicas, isJob } from '../../../../services/model/service.ts'
-import { dataLeftBehind, interruption } from '../../../../services/model/step-marks.ts'
+import { rollbackTarget } from '../../../../services/release/deploy-outcome.ts'
+import { groupsOf, type MemberGroup } from '../../../../services/group/group.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
+import { changesMode, desiredReplicas, isJob } from '../../../../services/service/service.ts'
+import { dataLeftBehind, interruption } from '../../../../services/stack/step-marks.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { droppedVolumeWarnings, imageVolumeWarnings } from '../../../data/image-volumes.ts'
 import { abandonedData, dataMounts } from '../../../data/mount-changes.ts'
 import { CONFIGURED_ORDER } from '../../../gate/handover.ts'
-import { imageOf } from '../../../nodes/engines/image-id.ts'
+import { hasUnbuiltImage, imageOf } from '../../../nodes/engines/image-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { jointStops, oldTasks } from '../../joint-stop/find.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
+import { isRolloutHeld } from '../../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../../services/release/rollout-record.ts'
 import { stopsForSteps } from '../../rollout/step-data.ts'
-import { withWorkingRevision } from '../../rollout/working.ts'
 import { leftAnonymousTexts } from '../data/checks.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
+import { replacementOutcome, stopOutcome } from './clients.ts'
 import { dataLocations, orphanedDataTexts } from './data.ts'
-import { closedEntranceTexts } from './entrances.ts'
-import { passedData } from '../model/holdings.ts'
+import { passedData, unheldBy } from '../model/holdings.ts'
 import { failureOutcome } from './failure.ts'
 import { addJoinedEffects } from './joined.ts'
 import { modeChangeOrder, outdatedTasks, runningTasks, updateOrder } from './order.ts'
 import { orderSource } from './order-source.ts'
 import { addYieldingEffects } from './yielding.ts'
-import { revisionsOf } from '../../revisions/stacks.ts'
+import { revisionsOf } from '../../../revisions/stacks.ts'
 import { oneShotEffects } from './one-shot.ts'
+import { namesText } from '../../../../services/format/counted.ts'
+import { sharedDataEffects } from './shared-data.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 const STEPS_INTERRUPTION =
@@ -53,15 +54,15 @@ export function addServiceEffects(
   const passed = passedData(comparison.handovers)
   const isAtomic = rollsBackAsWhole(tx, declared)
   const requests = new Map(declared.services.map(({ spec }) => [specName(spec), spec]))
+  const promoted = new Set(declared.promotion?.images.map(({ service }) => service))
   for (const [id, old] of before) {
-    const staged = tx.get('service', id)
-    if (!staged) continue
-    const subject = { kind: 'service', name: nameOf(staged) }
+    const service = tx.get('service', id)
+    if (!service) continue
+    const subject = { kind: 'service', name: nameOf(service) }
     const step = plan.step(subject)
-    const isUnbuilt = old !== undefined && declared.pendingBuilds?.has(subject.name) === true
-    if (!step || (step.change === StackChange.KEEP && !isUnbuilt)) continue
-    const service = isUnbuilt ? withUnbuiltImage(tx, old, staged, declared.nowMs) : staged
-    const stopsEarly = runsSteps(service, isUnbuilt) && stopsForSteps(tx, service)
+    if (!step || step.change === StackChange.KEEP) continue
+    const isUnbuilt = service.spec !== null && hasUnbuiltImage(service.spec)
+    const stopsEarly = runsSteps(service) && stopsForSteps(tx, service)
     const own = old
       ? updateEffects(tx, old, service, groups.get(id), stopsEarly)
       : creationEffects()
@@ -79,6 +80,17 @@ export function addServiceEffects(
       (own.onFailure === OnFailure.DATA_MAY_BE_MIGRATED ||
         own.onFailure === OnFailure.MIGRATION_RUNS)
     const oneShot = old && oneShotEffects(tx, declared, old, service, own)
+    const condition = isUnbuilt ? 'if the build changes the image, ' : ''
+    const stopsWhole = changesMode(old?.spec, service.spec) && own.order === Order.STOP_FIRST
+    const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
+    const text =
+      condition + (stopsEarly && !group ? STEPS_INTERRUPTION : interruptionText(own, group))
+    const hasSuccessor =
+      (own.order === Order.STOP_FIRST || own.order === Order.BY_MEMBER) &&
+      !stopsEarly &&
+      !changesMode(old?.spec, service.spec)
+    const outcomeOf = hasSuccessor ? replacementOutcome : stopOutcome
+    const gap = old && own.interrupts && !isMarked ? outcomeOf(tx, old, text) : undefined
     const effects = {
       ...own,
       data: dataLocations(tx, service, imageTargets),
@@ -87,18 +99,16 @@ export function addServiceEffects(
         orderReason === CONFIGURED_ORDER && requested && service.spec
           ? orderSource(requested, service.spec, declared.isRollback)
           : orderReason,
-      interrupts: own.interrupts || isMarked,
+      interrupts: isMarked,
+      ...(step.effects?.gap && { gap: step.effects.gap }),
+      ...gap?.effects,
       ...oneShot?.effects,
+      ...(service.spec?.schedule && order === Order.START && { awaitsTrigger: true }),
       ...(isRestored && !oneShot && { onFailure: OnFailure.NO_WORKING_REVISION }),
       ...(isRestored && !oneShot && order === Order.NO_RESTART && { order: Order.START }),
       ...(isAtomic && !keepsData && { onFailure: OnFailure.STACK_ROLLS_BACK }),
-      ...((isUnbuilt || declared.isRollback) && { updatedTag: '' }),
+      ...((isUnbuilt || declared.isRollback || promoted.has(subject.name)) && { updatedTag: '' }),
     }
-    const condition = isUnbuilt ? 'if the build changes the image, ' : ''
-    const stopsWhole = changesMode(old?.spec, service.spec) && own.order === Order.STOP_FIRST
-    const group = stopsWhole ? (earlierGroups.get(id) ?? groups.get(id)) : undefined
-    const text =
-      condition + (stopsEarly && !group ? STEPS_INTERRUPTION : interruptionText(own, group))
     const bypassed = old ? imageVolumeWarnings(tx, old, declared.images) : []
     const dropped = old ? droppedVolumeWarnings(tx, old, declared.images) : []
     const warnings = [...bypassed.map(change => change.text), ...dropped]
@@ -106,23 +116,24 @@ export function addServiceEffects(
     const marks = [
       ...dropped.map(dataLeftBehind),
       ...bypassed.flatMap(change => (change.isEvident ? dataLeftBehind(change.text) : [])),
-      ...(own.interrupts && !isMarked ? [interruption(text)] : []),
-      ...(old && old.spec !== staged.spec
-        ? abandonedData(tx, old, staged, {
+      ...(gap?.marks ?? []),
+      ...(old && old.spec !== service.spec
+        ? abandonedData(tx, old, service, {
             passed: passed.get(id),
             converted: declared.convertedSources,
           })
         : []
       ).map(dataLeftBehind),
     ]
-    const routes = old ? [] : (staged.spec?.routes ?? [])
+    const routes = old ? [] : (service.spec?.routes ?? [])
     const details = routes.map(route => `serves ${routeId(route)}`)
     if (oneShot?.detail) details.push(oneShot.detail)
     if (stopsEarly)
       details.push('the old task stops before its pre_start steps, which can write to its data')
     // The running tasks may have the new spec already, as when a failed update is taken back.
-    const keepsTasks = effects.order === Order.NO_RESTART && !isUnbuilt
+    const keepsTasks = effects.order === Order.NO_RESTART
     plan.add({ ...subject, effects, marks, details, ...(keepsTasks && { replacesTasks: false }) })
+    if (old) plan.add({ ...subject, ...sharedDataEffects(tx, old, service, effects.order) })
   }
   addYieldingEffects(tx, comparison, plan)
   addJoinedEffects(tx, comparison, plan)
@@ -147,10 +158,10 @@ function servingGroups(tx: ReadTx, stack: string): ReadonlyMap<string, MemberGro
   )
 }
 
-/** A rollback and a restart skip the phases. A dry run stages no spec for an unbuilt image. */
-function runsSteps(service: Service, isUnbuilt: boolean): boolean {
+/** A rollback and a restart skip the phases. */
+function runsSteps(service: Service): boolean {
   const { open, restart } = rolloutOf(service)
-  return isUnbuilt || (open && !restart && isRolloutHeld(service))
+  return open && !restart && isRolloutHeld(service)
 }
 
 function creationEffects(): ServiceEffects {
@@ -231,11 +242,22 @@ function rollsBackAsWhole(tx: ReadTx, { name, atomic }: DeclaredStack): boolean 
   return stack !== undefined && rollbackTarget(revisionsOf(tx, stack.id), Infinity) !== undefined
 }
 
-/** A dry run builds nothing, so its plan assumes that the build will produce another image. */
-function withUnbuiltImage(tx: ReadTx, old: Service, staged: Service, nowMs: number): Service {
-  const { spec } = staged
-  if (!spec?.task?.container) return staged
-  const pin = { imageId: 'unbuilt', imageContent: 'unbuilt', imageDigest: '' }
-  const task = { ...spec.task, container: { ...spec.task.container, ...pin } }
-  return withWorkingRevision(tx, old, { ...staged, spec: { ...spec, task } }, nowMs)
+/**
+ * Finds the routes and published ports that a removed service leaves unserved.
+ * Returns the text of each service's interruption mark, by its ID.
+ */
+function closedEntranceTexts(
+  removed: readonly Service[],
+  remaining: readonly Service[],
+): ReadonlyMap<string, string> {
+  const unheld = unheldBy(remaining)
+  return new Map(
+    removed.flatMap(old => {
+      const names = unheld(old)
+        .filter(({ kind }) => kind === 'route' || kind === 'port')
+        .map(({ name }) => name)
+      const text = `no other service takes over ${namesText(names)}`
+      return names.length > 0 ? [[old.id, text] as const] : []
+    }),
+  )
 }

@@ -1,7 +1,7 @@
 // Adds a step for each volume that the stack begins to use, unless its backups have added one.
 import { StackChange } from '../../../../proto/index.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { serviceVolumes } from '../../../data/volumes/mounted.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'

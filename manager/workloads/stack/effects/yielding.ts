@@ -1,14 +1,15 @@
 // Adds the effects of a handover to the step of an old holder that stays in its stack.
 // @see docs/design/handover.md#between-services
 import { v1 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { interruption } from '../../../../services/stack/step-marks.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import type { StackComparison } from '../model/comparison.ts'
 import type { ServiceHandover } from '../model/holdings.ts'
-import { dataKey, tasksWithOtherData } from '../../../nodes/routes/served-data.ts'
+import { dataKey, tasksWithOtherData } from '../../../routes/served-data.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
+import { stopOutcome } from './clients.ts'
 import { losesTasks } from './order.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
@@ -33,16 +34,15 @@ export function addYieldingEffects(
       own.order !== Order.BY_MEMBER &&
       losesTasks(tx, from)
     const orderReason = `${nameOf(to)} takes over what its tasks hold`
-    const order = stopsAll && { order: Order.STOP_FIRST, orderReason, interrupts: true }
-    const marks = stopsAll
-      ? [interruption(`all of its tasks stop before ${nameOf(to)} starts`)]
-      : []
-    plan.add({ ...subject, effects: { ...own, ...order, onFailure }, marks })
+    const text = `all of its tasks stop before ${nameOf(to)} starts`
+    const stop = stopsAll ? stopOutcome(tx, from, text) : undefined
+    const order = stop && { order: Order.STOP_FIRST, orderReason, ...stop.effects }
+    plan.add({ ...subject, effects: { ...own, ...order, onFailure }, marks: stop?.marks ?? [] })
   }
   for (const handover of handovers) if (before.has(handover.from.id)) markClosed(tx, handover, plan)
 }
 
-/** See nodes/routes/served-data.ts. */
+/** See manager/routes/served-data.ts. */
 function markClosed(
   tx: ReadTx,
   { from, to, holdings }: ServiceHandover,

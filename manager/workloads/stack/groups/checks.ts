@@ -2,16 +2,16 @@
 // @see docs/design/groups.md#leaving-a-group
 import type { Node, Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { groupOf, groupsOf, type MemberGroup } from '../../../../services/model/group.ts'
-import { groupSettings, NO_GROUP } from '../../../../services/model/group-settings.ts'
-import { isReady } from '../../../../services/model/node.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { groupOf, groupsOf, type MemberGroup } from '../../../../services/group/group.ts'
+import { groupSettings, NO_GROUP } from '../../../../services/group/settings.ts'
+import { isReady } from '../../../../services/node/node.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { type DataMount, dataMounts } from '../../../data/mount-changes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { sharedData } from '../data/checks.ts'
 import { partsOf } from '../model/labels.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
+import { desiredReplicas } from '../../../../services/service/service.ts'
 import { settledServices } from './kept-groups.ts'
 
 interface MemberChange {

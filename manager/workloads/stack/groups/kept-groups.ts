@@ -3,10 +3,10 @@
 // @see docs/design/groups.md#changing-a-group
 import type { Service } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { groupOf, type MemberGroup, mayBeInGroup } from '../../../../services/model/group.ts'
-import { groupSettings } from '../../../../services/model/group-settings.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { groupOf, type MemberGroup, mayBeInGroup } from '../../../../services/group/group.ts'
+import { groupSettings } from '../../../../services/group/settings.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 

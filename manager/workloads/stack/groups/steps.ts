@@ -2,9 +2,9 @@
 import { make } from '../../../../proto/codec.ts'
 import { StackChange, type StackStep, v1 } from '../../../../proto/index.ts'
 import { namesText, pluralize } from '../../../../services/format/counted.ts'
-import { groupsOf } from '../../../../services/model/group.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
+import { groupsOf } from '../../../../services/group/group.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { desiredReplicas } from '../../../../services/service/service.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'
 

@@ -11,12 +11,12 @@ import {
 import { addTo } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { PortSet } from '../../../../services/model/port.ts'
-import { retirementFields } from '../../../../services/model/stored-waits.ts'
-import { holdsResources, isRunnable } from '../../../../services/model/task.ts'
-import { waitOf, waitText } from '../../../../services/model/wait.ts'
+import { joinedService } from '../../../../services/service/joined.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { PortSet } from '../../../../services/net/port.ts'
+import { retirementFields } from '../../../../services/wait/stored.ts'
+import { holdsResources, isRunnable } from '../../../../services/task/task.ts'
+import { waitOf, waitText } from '../../../../services/wait/wait.ts'
 import {
   heldTasks,
   holdsAsWhole,
@@ -24,8 +24,8 @@ import {
   stopRevision,
   yieldRevision,
 } from '../../../gate/predecessors.ts'
-import { type TrafficHandover, trafficHandoversOf } from '../../../nodes/routes/handovers.ts'
-import { routeMoves } from '../../../nodes/routes/moves.ts'
+import { type TrafficHandover, trafficHandoversOf } from '../../../routes/handovers.ts'
+import { routeMoves } from '../../../routes/moves.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { groupExcess } from './group-limit.ts'

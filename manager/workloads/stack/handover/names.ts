@@ -8,11 +8,11 @@ import {
   WaitReason,
 } from '../../../../proto/index.ts'
 import { addTo } from '../../../../runtime/collections.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { effectiveService } from '../../../../services/model/rollout.ts'
-import { holdsResources, isDesired } from '../../../../services/model/task.ts'
-import { waitOf } from '../../../../services/model/wait.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { effectiveService } from '../../../../services/release/rollout.ts'
+import { holdsResources, isDesired } from '../../../../services/task/task.ts'
+import { waitOf } from '../../../../services/wait/wait.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { SPEC_CHANGED } from '../../../state/store/kinds.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -59,7 +59,8 @@ export class NameUsers {
   }
 
   /**
-   * @param untilMs the end of the grace period, or 0 if release 0.5 began the rename without one
+   * @param untilMs the end of the grace period. A rename that 0.5 began has none, and giving it one
+   * would take a name from clients that still use it
    * @param mayUse selects the clients for which an outdated revision on the network is enough
    */
   find(

@@ -1,10 +1,10 @@
 // Finds the ports and routes that have yet to pass to a successor, for which its deploy waits.
 // @see docs/design/handover.md#when-a-deploy-ends
 import type { Service, Task } from '../../../../proto/index.ts'
-import { listenLimitMs, listens, silenceText } from '../../../../services/model/listening.ts'
+import { listenLimitMs, listens, silenceText } from '../../../../services/task/listening.ts'
 import { publishedTargets } from '../../../../services/routes/address.ts'
-import { type TrafficHandover, trafficHandovers } from '../../../nodes/routes/handovers.ts'
-import { pendingMoves } from '../../../nodes/routes/moves.ts'
+import { type TrafficHandover, trafficHandovers } from '../../../routes/handovers.ts'
+import { pendingMoves } from '../../../routes/moves.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { servingTasks } from './readiness.ts'
 

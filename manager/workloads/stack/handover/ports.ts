@@ -3,20 +3,16 @@
 // @see docs/design/handover.md#ports
 import type { MovingPort, Port, Service, ServiceSpec } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { listens } from '../../../../services/model/listening.ts'
-import { isLeavingPort } from '../../../../services/model/moving-ports.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { PortSet, portsConflict } from '../../../../services/model/port.ts'
-import { isDesired } from '../../../../services/model/task.ts'
-import { isRollback } from '../../../../services/model/update.ts'
+import { listens } from '../../../../services/task/listening.ts'
+import { isLeavingPort } from '../../../../services/net/moving-ports.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { PortSet, portsConflict } from '../../../../services/net/port.ts'
+import { isDesired } from '../../../../services/task/task.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { isDynamic, type PortRelease } from '../../../allocator/ports.ts'
-import {
-  runsWithOtherData,
-  servedData,
-  tasksWithOtherData,
-} from '../../../nodes/routes/served-data.ts'
+import { runsWithOtherData, servedData, tasksWithOtherData } from '../../../routes/served-data.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { type ServicesBefore, stagedServices } from '../model/comparison.ts'
 import type { ServiceHandover } from '../model/holdings.ts'

@@ -9,26 +9,17 @@ import {
   type WebRoute,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { effectiveService, isRolloutHeld } from '../../../../services/model/rollout.ts'
-import { listens, routedPorts } from '../../../../services/model/listening.ts'
-import { appliedAtMs, isDesired } from '../../../../services/model/task.ts'
-import { isPaused, isRollback } from '../../../../services/model/update.ts'
-import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
+import { effectiveService, isRolloutHeld } from '../../../../services/release/rollout.ts'
+import { listens, routedPorts } from '../../../../services/task/listening.ts'
+import { appliedAtMs, isDesired } from '../../../../services/task/task.ts'
+import { isPaused, isRollback } from '../../../../services/release/update.ts'
+import { hasFailedRevision, isWatchOpen } from '../../../../services/release/working-revision.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { narrowed, receiverAmong } from '../../../../services/routes/receivers.ts'
-import { allClaims } from '../../../nodes/routes/claims.ts'
-import { type ResolvedRoute, resolveRoutes } from '../../../nodes/routes/entries.ts'
-import {
-  isWithinStack,
-  type RouteMove,
-  routeMoves,
-  routeMoveText,
-} from '../../../nodes/routes/moves.ts'
-import {
-  runsWithOtherData,
-  servedData,
-  tasksWithOtherData,
-} from '../../../nodes/routes/served-data.ts'
+import { allClaims } from '../../../routes/claims.ts'
+import { type ResolvedRoute, resolveRoutes } from '../../../routes/entries.ts'
+import { isWithinStack, type RouteMove, routeMoves, routeMoveText } from '../../../routes/moves.ts'
+import { runsWithOtherData, servedData, tasksWithOtherData } from '../../../routes/served-data.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { canServeInstead, servingTasks } from './readiness.ts'
 import { needsService } from '../../../gate/dependents.ts'

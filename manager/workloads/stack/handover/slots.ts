@@ -1,13 +1,12 @@
 // Passes each slot's host name and copies of data to the same slot of the successor.
 // @see docs/design/handover.md#slots
 import type { Service, Volume, VolumeCopy } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isJob, maxReplicas } from '../../../../services/model/service.ts'
+import { serviceVolumes } from '../../../../services/data/selections.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isJob, maxReplicas } from '../../../../services/service/service.ts'
 import { inheritedHostnames, inheritedSlots } from '../../../allocator/hostnames.ts'
 import { dataMounts } from '../../../data/mount-changes.ts'
 import { isOfService } from '../../../data/volumes/home.ts'
-import { serviceVolumes } from '../../../data/volumes/mounted.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import type { ServiceHandover } from '../model/holdings.ts'
 
@@ -16,7 +15,6 @@ import type { ServiceHandover } from '../model/holdings.ts'
  * @param renames the most similar first
  */
 export function passOnHostnames(tx: Tx, renames: readonly ServiceHandover[]): void {
-  if (!mayWrite(tx, 'keptVolumes')) return
   const paired = new Set<string>()
   for (const { from, to } of renames) {
     // A service that is still retiring has passed on its names in an earlier deploy.

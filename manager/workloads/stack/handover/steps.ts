@@ -1,10 +1,11 @@
 // Says in a deploy's plan what passes to which service, and when.
 import { namesText } from '../../../../services/format/counted.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { interruption } from '../../../../services/stack/step-marks.ts'
 import { retirementText } from '../../../../services/status/replacement.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { hasClients } from '../effects/clients.ts'
 import { losesTasks } from '../effects/order.ts'
 import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
@@ -40,6 +41,7 @@ export function adviseHandovers(
         stopsEarly &&
         !isBySlot &&
         hasServingTask(tx, handover.from) &&
+        (hasClients(tx, handover.from) || hasClients(tx, to)) &&
         (losesTasks(tx, handover.from) || leavesMesh(handover))
       const text = interrupts(handover)
         ? `${old} stops serving before ${nameOf(to)} starts, because only one of them can have ${what}`
@@ -92,6 +94,7 @@ function markEarlierHandovers(
       const old = tx.get('service', serviceId)
       if (!old?.retiring || described.has(old.id) || slots.length > 0 || !hasServingTask(tx, old))
         continue
+      if (!hasClients(tx, old) && !hasClients(tx, next)) continue
       const text = `${nameOf(old)} stops serving before ${nameOf(next)} starts, to finish an earlier deploy`
       plan.add({ kind: 'service', name: nameOf(next), marks: [interruption(text)] })
     }

@@ -1,14 +1,14 @@
 // A checkpoint is restored together with a revision, which has to be the code that ran on the data.
 import type { ServiceSpec, Stack } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { effectiveService } from '../../../../services/model/rollout.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
-import { isUpdating } from '../../../../services/model/update.ts'
-import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { effectiveService } from '../../../../services/release/rollout.ts'
+import { desiredReplicas } from '../../../../services/service/service.ts'
+import { isUpdating } from '../../../../services/release/update.ts'
+import { hasFailedRevision } from '../../../../services/release/working-revision.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { hasSucceeded } from '../../checkpoints/retention.ts'
-import { portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
+import { hasSucceeded } from '../../../data/checkpoints/retention.ts'
+import { portable, revisionsOf, servicesOf } from '../../../revisions/stacks.ts'
 import { currentContent, recordStackRevision, type RevisionMetadata } from './revisions.ts'
 
 /**

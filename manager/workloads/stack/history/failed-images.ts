@@ -5,11 +5,11 @@ import {
   ServiceResult,
   type ServiceSpec,
 } from '../../../../proto/index.ts'
-import { isFailure, rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
+import { isFailure, rollbackTarget } from '../../../../services/release/deploy-outcome.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { revisionsOf } from '../../revisions/stacks.ts'
+import { revisionsOf } from '../../../revisions/stacks.ts'
 import type { StackComparison } from '../model/comparison.ts'
 
 /** Warns of each image that has failed, and that the stack's newest revision has rolled back. */
@@ -26,7 +26,7 @@ export function failedImageWarnings(
   return specs.flatMap(spec => {
     const name = specName(spec)
     const failed = undone.findLast(each => failedInRevision(each, name) && hasImageOf(each, spec))
-    if (!failed || hasImageOf(newest, spec) || declared.pendingBuilds?.has(name)) return []
+    if (!failed || hasImageOf(newest, spec)) return []
     return `service ${name}: image ${spec.task?.container?.image} did not succeed in stack revision ${failed.number}, which was rolled back, and this deploy runs it again`
   })
 }

@@ -1,17 +1,17 @@
 // An atomic deploy is rolled back even after its code has run on data, so status has to say that.
 import type { Revision, Service, ServiceSpec } from '../../../../proto/index.ts'
-import { migrationNames } from '../../../../services/model/migrations.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { writesData } from '../../../../services/model/written-data.ts'
+import { migrationNames } from '../../../../services/release/migrations.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { writesUnsharedData } from '../../../../services/data/written-data.ts'
 import type { NewerData } from '../../../../services/status/migrations.ts'
 import { ROLLED_BACK_MS } from '../../../../services/status/updates.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { servicesOf } from '../../revisions/stacks.ts'
+import { servicesOf } from '../../../revisions/stacks.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { hasHookBefore, stepsOf } from '../../../../services/model/pre-start.ts'
-import { revisionUndoCommand } from '../../checkpoints/advice.ts'
+import { hasHookBefore, stepsOf } from '../../../../services/release/pre-start.ts'
+import { revisionUndoCommand } from '../../../data/checkpoints/advice.ts'
 
 /** Returns the stacks whose recent automatic rollback may have put older code on newer data. */
 export function stacksWithNewerData(tx: ReadTx, nowMs: number): readonly NewerData[] {
@@ -46,7 +46,7 @@ function writersOf(
         return !hasSameCode(name, failed, restored)
       const service = services.find(each => nameOf(each) === name)
       if (!service || hasSameImage(spec.task, service.spec?.task)) return false
-      return tx.tasksOfService(service.id).some(writesData)
+      return tx.tasksOfService(service.id).some(task => writesUnsharedData(spec, task))
     })
     .map(specName)
 }

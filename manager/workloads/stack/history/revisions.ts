@@ -16,28 +16,28 @@ import {
   isProvisional,
   isUnfinished,
   rollbackTarget,
-} from '../../../../services/model/deploy-outcome.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { NO_POLICY, policyOf } from '../../../../services/model/volume-policy.ts'
+} from '../../../../services/release/deploy-outcome.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { NO_POLICY, policyOf } from '../../../../services/backup/volume-policy.ts'
 import { successorName } from '../../../allocator/replaced-networks.ts'
-import { REVISION_LIMIT, revisionId } from '../../revisions/history.ts'
+import { REVISION_LIMIT, revisionId } from '../../../revisions/history.ts'
 import { versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import type { ReadTx, Tables, Tx } from '../../../state/store/types.ts'
 import type { DeclaredResource, DeclaredStack } from '../model/declared.ts'
 import { isPendingSuccessor } from '../handover/pending.ts'
 import { type PartKind, SOURCE_LABEL, partsOf, declaredNameOf } from '../model/labels.ts'
-import { migrationNames } from '../../../../services/model/migrations.ts'
+import { migrationNames } from '../../../../services/release/migrations.ts'
 import { isOn } from '../../networks/attachments.ts'
 import { fitsInTransaction } from './size.ts'
 import { volumesWithPolicy } from '../data/backup-settings.ts'
-import { servicesOf, revisionsOf, portable } from '../../revisions/stacks.ts'
-import { isMonitored } from '../../../../services/model/monitor.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { isDesired, isServing } from '../../../../services/model/task.ts'
-import { isPaused, isUpdating } from '../../../../services/model/update.ts'
-import { isWatchOpen, WATCH_MS } from '../../../../services/model/working-revision.ts'
-import { declaredBackupSettings } from '../../../../services/model/stack-backup.ts'
+import { servicesOf, revisionsOf, portable } from '../../../revisions/stacks.ts'
+import { isMonitored } from '../../../../services/release/monitor.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { isDesired, isServing } from '../../../../services/task/task.ts'
+import { isPaused, isUpdating } from '../../../../services/release/update.ts'
+import { isWatchOpen, WATCH_MS } from '../../../../services/release/working-revision.ts'
+import { declaredBackupSettings } from '../../../../services/backup/stack-backup.ts'
 
 /** Maximum size of a revision, which must fit in the deploy's transaction. */
 const REVISION_BYTES = 512 * 1024
@@ -51,7 +51,10 @@ export interface RevisionMetadata {
 }
 
 type DeployMetadata = RevisionMetadata &
-  Pick<DeclaredStack, 'atomic' | 'commit' | 'isRollback' | 'restoredCheckpointId'> & {
+  Pick<
+    DeclaredStack,
+    'atomic' | 'commit' | 'copyStart' | 'imagesFrom' | 'isRollback' | 'restoredCheckpointId'
+  > & {
     readonly checkpointId?: string | undefined
   }
 
@@ -72,6 +75,8 @@ export function recordStackRevision(
     message,
     atomic,
     commit,
+    copyStart,
+    imagesFrom,
     isRollback,
     checkpointId,
     restoredCheckpointId,
@@ -93,7 +98,7 @@ export function recordStackRevision(
     ? make(v1.DeployOutcome, {
         services: names.filter(name => !ignored.has(name)).map(name => ({ name })),
         ...(working.length > 0 && { unchanged: { services: working } }),
-        ...(isRollback && { rollback: true }),
+        ...(isRollback && !copyStart && { rollback: true }),
         atomic: atomic !== undefined,
         ...atomic,
       })
@@ -105,6 +110,7 @@ export function recordStackRevision(
     author,
     message,
     ...(commit && { commit }),
+    ...(imagesFrom && { imagesFrom }),
     ...(checkpointId && { checkpointId }),
     ...(restoredCheckpointId && { restoredCheckpointId }),
     ...(outcome && { announced: true }),
@@ -129,8 +135,10 @@ export function recordStackRevision(
     )
   const unpinned = [...kept, whole].filter(({ pinned }) => !pinned)
   const withData = new Set(stack.checkpoints.map(({ revision }) => revision))
+  const cloned = new Set(tx.list('stack').map(({ clone }) => clone?.preparation?.revisionId))
   for (const old of unpinned.slice(0, -limit))
-    if (old !== target && old !== proven && !withData.has(old.number)) tx.delete('revision', old.id)
+    if (old !== target && old !== proven && !withData.has(old.number) && !cloned.has(old.id))
+      tx.delete('revision', old.id)
   const warning = `stack ${content.name}: revision ${number - 1} has not succeeded, so if this deploy fails, the stack will be rolled back to revision ${target?.number}`
   return { revision: number, warnings: target && target !== kept.at(-1) ? [warning] : [] }
 }
@@ -228,7 +236,7 @@ export function declaredAt(
   newId: () => string,
   metadata: RevisionMetadata,
 ): DeclaredStack {
-  const { stack, sourceId, commit } = revisionAt(tx, name, number)
+  const { stack, sourceId, commit, imagesFrom } = revisionAt(tx, name, number)
   const { services, networks, payloads, volumes } = stack ?? make(v1.StackContent, {})
   const since = volumesWithPolicy(tx, name)
     .filter(
@@ -249,7 +257,9 @@ export function declaredAt(
     volumes: [...volumes, ...since].map(volume => ({ volume, newId: newId() })),
     prune: true,
     isRollback: true,
+    restoredRevision: number,
     commit,
+    imagesFrom,
     seedVersions: stack?.seedVersions ?? {},
     backupSettings: stack?.backupSettings,
     source: tx.get('source', sourceId)?.content ?? null,

@@ -6,7 +6,7 @@ import type { Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { currentContent } from './revisions.ts'
 import { fitsInTransaction } from './size.ts'
-import { revisionsOf } from '../../revisions/stacks.ts'
+import { revisionsOf } from '../../../revisions/stacks.ts'
 
 /**
  * Makes the declared file the stack's current file. This is the last write of a deploy, because the
@@ -16,12 +16,14 @@ import { revisionsOf } from '../../revisions/stacks.ts'
  */
 export function recordSource(
   tx: Tx,
-  { name, source, newId, author }: DeclaredStack,
+  { name, source, newId, author, hasBuilds }: DeclaredStack,
   hasChanges: boolean,
 ): readonly string[] {
   const current = tx.get('source', tx.byName('stack', name)[0]?.sourceId ?? '')
-  // The current file still describes the stack, so only another file replaces it.
-  if (!hasChanges && (!source || (source.text === '' && current?.content?.text))) return []
+  // The current file still describes the stack, so only another file replaces it. A stored file
+  // also shows that the stack builds nothing, which lets its services follow other stacks' builds.
+  const isOnlyFile = source?.text === '' && Boolean(current?.content?.text) && !hasBuilds
+  if (!hasChanges && (!source || isOnlyFile)) return []
   setSource(tx, name, source ? ensureSource(tx, name, source, newId) : '')
   if (fitsInTransaction(tx, author)) return []
   setSource(tx, name, '')

@@ -11,13 +11,14 @@ import type {
   Task,
   TaskSpec,
 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isTerminal, observedState } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isTerminal, observedState } from '../../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { backupSecrets } from '../../../data/volumes/backup/secrets.ts'
 import { PART_KINDS, isPartKind, partsOf } from '../model/labels.ts'
+import { hasDataToDelete } from './clone-removal.ts'
 import { certificateSecrets } from '../../../../services/routes/claims.ts'
-import { retainedSpecs } from '../../../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../../../services/release/working-revision.ts'
 
 /** The IDs of the objects that a service refers to, or that an unfinished task uses. */
 export interface InUse {
@@ -91,7 +92,7 @@ export function removeUnused(
     const left = stack.leaving.filter(part => exists(tx, part) && isNeeded(part.id))
     for (const part of stack.leaving)
       if (isPartKind(part.kind) && !isNeeded(part.id)) tx.delete(part.kind, part.id)
-    const isEmpty = left.every(part => forBackups.has(part.id))
+    const isEmpty = left.every(part => forBackups.has(part.id)) && !hasDataToDelete(tx, stack)
     if (stack.removing && isEmpty && !hasParts(tx, stack, forBackups)) tx.delete('stack', stack.id)
     else if (left.length < stack.leaving.length) tx.update('stack', { ...stack, leaving: left })
   }

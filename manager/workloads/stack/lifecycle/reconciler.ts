@@ -1,10 +1,10 @@
 import type { SurveyDeps } from '../../../data/paths/survey.ts'
-import type { LoopDeps, LeaderLoop } from '../../../loops/loop.ts'
-import type { WriteWork } from '../../../loops/writer.ts'
-import { Reconciler } from '../../../loops/reconciler.ts'
+import type { LoopDeps, LeaderLoop } from '../../../controller/loop.ts'
+import type { WriteWork } from '../../../controller/writer.ts'
+import { Reconciler } from '../../../controller/reconciler.ts'
 import type { StoreChange } from '../../../state/store/types.ts'
 import type { Stack } from '../../../../proto/index.ts'
-import { isActive } from '../../../../services/model/task.ts'
+import { isActive } from '../../../../services/task/task.ts'
 import { type InUse, inUse, removeUnused, waitingStacks } from './leaving.ts'
 import { advanceNetworkMoves, networkMoves } from '../../networks/moves.ts'
 import { advanceRemoval } from './removal.ts'
@@ -12,6 +12,8 @@ import { advanceHandovers, handoverParties, hasHandover } from '../handover/adva
 import { advanceJointStops } from '../../joint-stop/advance.ts'
 import { hasRecreatedVolumes } from '../../joint-stop/find.ts'
 import { storedOwner } from '../../../state/owner.ts'
+import { isOutdated } from '../../../state/peer-release.ts'
+import { endangeredServices, stopEndangered } from '../seal/downgrade.ts'
 
 const DEBOUNCE_MS = 50
 /** Handovers are polled, because a successor can become ready or a name expire by time alone. */
@@ -21,7 +23,7 @@ const MOVE_RECHECK_MS = 500
 
 /**
  * Advances the handovers between services, and deletes resources that a stack no longer declares
- * once the last task that uses them has stopped.
+ * once the last task that uses them has stopped. Also stops the sealed copies after a downgrade.
  */
 export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
   const { store, clock } = deps
@@ -36,6 +38,7 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
     debounceMs: DEBOUNCE_MS,
     notice: change =>
       change.kind === 'stack' ||
+      (change.kind === 'node' && !!change.after && isOutdated(change.after)) ||
       (change.kind === 'volume' && !mayRecreate && change.after?.isRecreated === true) ||
       (change.kind === 'service' &&
         (mayRecreate || parties.size > 0 || (!!change.after && hasHandover(change.after)))) ||
@@ -45,6 +48,10 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
       isWaiting = true
     },
     pass: async writer => {
+      await writer.all(store.view(endangeredServices), {
+        subject: ({ id }) => ({ kind: 'service', id }),
+        change: (tx, { id }) => stopEndangered(tx, id),
+      })
       const involved = store.view(tx => tx.list('service').filter(hasHandover))
       parties = new Set(store.view(tx => involved.flatMap(each => handoverParties(tx, each))))
       await writer.all([...new Map(involved.map(each => [storedOwner(each), each.id]))], {
@@ -75,6 +82,6 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
 
 function mayFree(change: StoreChange): boolean {
   if (change.kind === 'service') return true
-  if (change.kind === 'revision') return !change.after
+  if (change.kind === 'revision' || change.kind === 'volume') return !change.after
   return change.kind === 'task' && (!change.after || !isActive(change.after))
 }

@@ -1,9 +1,8 @@
 // Removes a stack's services in dependency order. Those that `depends_on` connects are stopped
 // first, so that each keeps its name and address while its dependents finish their work.
 import type { Service, Stack, StackPart } from '../../../../proto/index.ts'
-import { supports } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { holdsResources, isRunnable } from '../../../../services/model/task.ts'
+import { holdsResources, isRunnable } from '../../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { deleteKeepingData } from '../../../state/delete-service.ts'
 import { dependsOn } from '../../../gate/dependents.ts'
@@ -18,8 +17,7 @@ export function beginRemoval(
 ): readonly StackPart[] {
   const declared = services.filter(each => !each.oneOff && !each.rollout?.hookOf && !each.retiring)
   const linked = declared.filter(a => declared.some(b => dependsOn(a, b) || dependsOn(b, a)))
-  const isOrdered = supports(tx.list('cluster')[0], 'stoppedStacks') && hasTasksToStop(tx, linked)
-  const kept = isOrdered ? linked : []
+  const kept = hasTasksToStop(tx, linked) ? linked : []
   deleteKeepingData(
     tx,
     services.filter(each => !kept.includes(each)),

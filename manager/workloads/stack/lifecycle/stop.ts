@@ -3,13 +3,12 @@
 import { make } from '../../../../proto/codec.ts'
 import { type Service, StackChange, type StackStep, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { withRenewal } from '../../../../services/model/kept-volumes.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { isRunnable } from '../../../../services/model/task.ts'
-import { requireFeature } from '../../../state/store/log-format.ts'
+import { withRenewal } from '../../../../services/data/kept-volumes.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { isRunnable } from '../../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { requireNoRollback } from '../../checkpoints/records.ts'
+import { requireNoRollback } from '../../../data/checkpoints/records.ts'
 import { transition } from '../../rollout/machine.ts'
 import { withResumedRuns } from '../../schedules/runs.ts'
 import { partsOf, stackOf } from '../model/labels.ts'
@@ -17,7 +16,6 @@ import { requireNoRemoval } from './removal.ts'
 
 /** @throws StatusError FailedPrecondition while a hook runs, because a hook is never repeated */
 export function stopServices(tx: Tx, stack: string): void {
-  requireFeature(tx, 'stoppedStacks')
   for (const service of partsOf(tx, 'service', stack).filter(({ stopped }) => !stopped)) {
     // One-off commands also run in a stopped stack, and could not be resumed.
     if (service.oneOff) continue
@@ -26,7 +24,7 @@ export function stopServices(tx: Tx, stack: string): void {
         'FailedPrecondition',
         `stack ${stack}: hook ${nameOf(service)} is running; wait for it to finish, or end it with: skein service rm ${nameOf(service)}`,
       )
-    // A service that `docker stack deploy` or an earlier release deployed may keep no volumes yet.
+    // A service may keep no volumes yet, for example if `docker stack deploy` deployed it.
     const needsRecord = !service.keptVolumes && service.spec !== null && !isJob(service.spec)
     tx.update('service', { ...(needsRecord ? withRenewal(service, 0) : service), stopped: true })
   }

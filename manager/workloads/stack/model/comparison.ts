@@ -1,5 +1,5 @@
 import type { Service, ServiceSpec, StackStep } from '../../../../proto/index.ts'
-import type { MemberGroup } from '../../../../services/model/group.ts'
+import type { MemberGroup } from '../../../../services/group/group.ts'
 import type { DeclaredStack } from './declared.ts'
 import type { RecordedHandover } from './holdings.ts'
 import type { ReadTx } from '../../../state/store/types.ts'

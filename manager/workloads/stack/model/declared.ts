@@ -1,10 +1,12 @@
 import { make } from '../../../../proto/codec.ts'
 import {
+  type BuildRecord,
   type CheckpointSettings,
   type ComposeSource,
   type ConfigSpec,
   type DeclaredVolume,
   type DeployStackRequest,
+  type ImageOrigin,
   type NetworkSpec,
   type PathLocation,
   type SecretSpec,
@@ -15,9 +17,9 @@ import {
 import { StatusError } from '../../../../runtime/errors.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
 import { withinSizeLimit } from '../../../../services/compose/source/size.ts'
-import { KEEP_MAX } from '../../../../services/model/checkpoint.ts'
-import { checkObjectName } from '../../../../services/model/names.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { KEEP_MAX } from '../../../../services/data/checkpoint.ts'
+import { checkObjectName } from '../../../../services/kinds/names.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import { validateConfig } from '../../../../services/spec/validate.ts'
 import { validateVolume } from '../../../../services/spec/validate-volume.ts'
 import type { DataRisk } from '../../../data/risks.ts'
@@ -27,6 +29,7 @@ import { normalizeSecretSpec } from '../../admission/secret.ts'
 import { normalizeServiceSpec } from '../../admission/service.ts'
 import { requireValidMessage } from '../../admission/revision.ts'
 import { labelled, type PartKind } from './labels.ts'
+import type { Promotion } from './promotion.ts'
 
 /** Maximum number of services per stack, and of its networks, secrets and configs together. */
 export const PARTS_MAX = 1_000
@@ -64,14 +67,20 @@ export interface DeclaredStack {
   readonly prune: boolean
   /** The services whose file asks for the engine's default bridge. */
   readonly defaultBridgeServices?: ReadonlySet<string>
-  /** The services whose images a dry run has not built. */
-  readonly pendingBuilds?: ReadonlySet<string>
   /** The values of Mount.bindVolume whose files a dry run has not changed. */
   readonly pendingMounts?: ReadonlySet<string>
   /** The sources of the mounts that become project files without hiding what a container wrote. */
   readonly convertedSources?: ReadonlySet<string>
+  /** The inputs of the images that the client has built. */
+  readonly buildRecords?: readonly BuildRecord[]
+  /** Whether the file has a `build:` section. */
+  readonly hasBuilds?: boolean
   /** The IDs of the client's remarks about the compose files. */
   readonly remarkIds?: readonly string[]
+  /** Set for the first revision of a sealed copy, together with `isRollback`. */
+  readonly copyStart?: CopyStart
+  /** Says what a sealed copy does without. Set once the stack has been sealed. */
+  readonly sealRemarks?: readonly string[]
   /** Whether the user accepts the risks to data that would otherwise reject the deploy. */
   readonly force?: boolean
   /** The containers of an earlier Compose project or Swarm stack that can write to the data. */
@@ -81,11 +90,17 @@ export interface DeclaredStack {
   /** The compose file that declares the stack, if the client sent it. */
   readonly source: ComposeSource | null
   readonly images?: ResolvedImages
+  /** The images that come from another stack, in this deploy or an earlier one. */
+  readonly promotion?: Promotion
+  /** The stack whose images this content has received. */
+  readonly imagesFrom?: ImageOrigin | undefined
   /**
    * Whether the specs come from an earlier revision. If so, they keep their images and skip the
    * rollout phases.
    */
   readonly isRollback?: boolean
+  /** The number of the stack's own revision that a rollback deploys. */
+  readonly restoredRevision?: number
   /** Why the stack is rolled back, unless a user has requested it. */
   readonly rollbackCause?: string
   /** For a rollback, the version of each volume's files to restore. An absent volume has 0. */
@@ -112,6 +127,11 @@ export interface DeclaredStack {
   readonly nowMs: number
   readonly message: string
   readonly author: string
+}
+
+export interface CopyStart {
+  /** The services that run once, and whose work is part of the copied data. */
+  readonly finished: ReadonlySet<string>
 }
 
 export interface DeclaredCheckpoint {
@@ -196,10 +216,11 @@ export function declaredStack(
     locations: request.locations.map(location => ({ location, newId: newId() })),
     prune,
     defaultBridgeServices: new Set(request.defaultBridgeServices),
-    pendingBuilds: new Set(request.dryRun ? request.pendingBuilds : []),
     pendingMounts: new Set(request.dryRun ? request.pendingMounts.filter(Boolean) : []),
     convertedSources: new Set(request.convertedSources),
     remarkIds: request.remarkIds,
+    buildRecords: request.buildRecords,
+    hasBuilds: Object.keys(request.declaredImages).length > 0,
     renewsVolumes: request.renewAnonymousVolumes === true,
     source: request.source && withinSizeLimit(request.source),
     declaresAtomic: request.declaresAtomic === true,

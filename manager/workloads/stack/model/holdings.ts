@@ -8,9 +8,10 @@ import {
   type ServiceSpec,
 } from '../../../../proto/index.ts'
 import { addTo } from '../../../../runtime/collections.ts'
-import { joinedService } from '../../../../services/model/joined.ts'
-import { portKey, portsConflict } from '../../../../services/model/port.ts'
-import { effectiveService } from '../../../../services/model/rollout.ts'
+import { parentPaths } from '../../../../services/data/host-path.ts'
+import { joinedService } from '../../../../services/service/joined.ts'
+import { portKey, portsConflict } from '../../../../services/net/port.ts'
+import { effectiveService } from '../../../../services/release/rollout.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { declaredAddresses } from '../../../allocator/held-addresses.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
@@ -84,7 +85,7 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
     )
     const found = new Map<Service, (readonly [Holding, Holding])[]>()
     const isNew = absentFrom(had)
-    for (const wanted of holdingsOf(to, to.spec)) {
+    for (const wanted of [...holdingsOf(to, to.spec), ...(before ? [] : returnedVolumes(to))]) {
       const passesFrom = ({ id }: Service): boolean =>
         id !== to.id && (isNew(wanted) || (awaitedIds.includes(id) && isUnshared(wanted)))
       if (!isNew(wanted) && awaitedIds.length === 0) continue
@@ -93,6 +94,13 @@ export function findHandovers(services: readonly ServiceTransition[]): readonly 
     }
     return [...found].map(([from, holdings]) => ({ from, to, holdings }))
   })
+}
+
+/** Another service may mount the anonymous volumes of one that a rollback re-creates by name. */
+function returnedVolumes({ keptVolumes }: Service): readonly Holding[] {
+  return (keptVolumes?.slots ?? [])
+    .flatMap(({ volumes }) => Object.values(volumes))
+    .map(key => ({ kind: 'data', key, name: `volume ${key}` }))
 }
 
 /** Routes and ports of the mesh pass while both services run, and have records of their own. */
@@ -190,6 +198,5 @@ function lookupKeys(holding: Holding): readonly string[] {
 }
 
 function parentsOf({ kind, key }: Holding): readonly string[] {
-  const parts = kind === 'data' && key !== '/' ? key.split('/') : []
-  return parts.slice(1).map((_, at) => parts.slice(0, at + 1).join('/') || '/')
+  return kind === 'data' ? parentPaths(key) : []
 }

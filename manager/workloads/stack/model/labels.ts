@@ -1,9 +1,9 @@
 import { SOURCE_LABEL, STACK_LABEL } from '../../../../services/compose/stack.ts'
 import type { Annotations } from '../../../../proto/index.ts'
 import { PART_KINDS, type PartKind, isPartKind } from '../../../../services/kinds/descriptors.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { Tables } from '../../../state/store/types.ts'
-import { stackOf, partsOf } from '../../revisions/stacks.ts'
+import { stackOf, partsOf } from '../../../revisions/stacks.ts'
 
 export { stackOf, partsOf }
 

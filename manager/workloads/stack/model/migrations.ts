@@ -1,6 +1,6 @@
 import type { Service } from '../../../../proto/index.ts'
-import { migrationNames, runsOnce } from '../../../../services/model/migrations.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { migrationNames, runsOnce } from '../../../../services/release/migrations.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { DeclaredStack } from './declared.ts'
 
 /** Whether the service runs once, and a declared service waits for its completion. */

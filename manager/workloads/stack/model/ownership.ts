@@ -1,7 +1,7 @@
 // Restricts a deploy to resources that belong to its stack and to existing external resources.
 import type { Node } from '../../../../proto/index.ts'
 import { StatusError, objectError } from '../../../../runtime/errors.ts'
-import { displayName, nodeName } from '../../../../services/model/object-names.ts'
+import { displayName, nodeName } from '../../../../services/kinds/object-names.ts'
 import type { Tables } from '../../../state/store/types.ts'
 import { type PartKind, stackOf } from './labels.ts'
 

@@ -1,7 +1,7 @@
 import { make } from '../../../../proto/codec.ts'
 import { type RevealedStep, type StackStep, v1 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { type Remark, remarkId } from '../../../../services/model/remarks.ts'
+import { type Remark, remarkId } from '../../../../services/stack/remarks.ts'
 
 /** What a deploy does. The CLI, the console and Git links all print this object. */
 export interface StackPlan {
@@ -37,7 +37,8 @@ export class StackPlanBuilder {
     const earlier = this.step(step)
     const details = [...(earlier?.details ?? []), ...(step.details ?? [])]
     const marks = [...(earlier?.marks ?? []), ...(step.marks ?? [])]
-    const { revealed: latest, ...merged } = { ...earlier, ...step, details, marks }
+    const routineDetails = [...(earlier?.routineDetails ?? []), ...(step.routineDetails ?? [])]
+    const { revealed: latest, ...merged } = { ...earlier, ...step, details, routineDetails, marks }
     const revealed = this.#revealsValues &&
       latest && {
         ...latest,

@@ -11,8 +11,8 @@ import {
 import { equal } from '../../../../runtime/equal.ts'
 import { objectError } from '../../../../runtime/errors.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { maxReplicas } from '../../../../services/model/service.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { maxReplicas } from '../../../../services/service/service.ts'
 import { subnetsOf } from '../../../../services/net/subnets.ts'
 import { fixedAddresses } from '../../../allocator/held-addresses.ts'
 import {

@@ -3,7 +3,7 @@
 import type { Service, ServiceSpec } from '../../../../proto/index.ts'
 import { addTo } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { storedOwner } from '../../../state/owner.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { aliasesOf, networksOf } from '../../networks/attachments.ts'
@@ -115,7 +115,7 @@ function recordNames(
   )
   const formerNames = [...former, ...(isRollback ? [] : removed)].sort()
   if (stack && !equal(formerNames, stack.formerNames)) tx.update('stack', { ...stack, formerNames })
-  // The services are the only record in a stack that 0.5 or `docker stack deploy` has deployed.
+  // The services are the only record if the stack has none, as after `docker stack deploy`.
   const reserved = stored.flatMap(({ reservedNames }) => reservedNames)
   return {
     known: [...new Set([...declared, ...formerNames, ...reserved])],
@@ -137,9 +137,9 @@ function nameFinder(services: readonly Service[]): (client: ServiceSpec | null) 
   const cache = new Map<string, Names>()
   return client => {
     const ids = networksOf(client)
-    const names = cache.get(ids.join()) ?? shortNames(ids.flatMap(id => byNetwork.get(id) ?? []))
-    cache.set(ids.join(), names)
-    return names
+    return cache.getOrInsertComputed(ids.join(), () =>
+      shortNames(ids.flatMap(id => byNetwork.get(id) ?? [])),
+    )
   }
 }
 

@@ -2,7 +2,7 @@
 // @see docs/design/network.md#changing-a-stacks-network
 import type { IpamConfig, Network, NetworkSpec } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { memberAddresses } from '../../../../services/model/identity.ts'
+import { memberAddresses } from '../../../../services/task/identity.ts'
 import { isEncrypting } from '../../../../services/net/encryption.ts'
 import { tasksOnNetwork } from '../../../../services/net/ingress.ts'
 import { canonicalCidr } from '../../../../services/net/ranges.ts'
@@ -13,8 +13,8 @@ import { virtualIpsOf } from '../../../allocator/held-addresses.ts'
 import { isToBeEncrypted } from '../../../allocator/networks.ts'
 import { subnetsOverlap } from '../../../allocator/replaced-networks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { hidden } from '../../../../services/fields/field.ts'
-import { NETWORK_SPEC } from '../../../../services/fields/specs.ts'
+import { hidden } from '../../../../services/permissions/field.ts'
+import { NETWORK_SPEC } from '../../../../services/permissions/specs.ts'
 
 /**
  * Returns the network with the declared settings, or undefined if only a new network can have them.

@@ -8,20 +8,21 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { exclusiveReason } from '../../../../services/model/overlap.ts'
-import { desiredReplicas, isJob } from '../../../../services/model/service.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
-import { isRunnable } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { exclusiveUpdateReason } from '../../../../services/task/overlap.ts'
+import { desiredReplicas, isJob } from '../../../../services/service/service.ts'
+import { interruption } from '../../../../services/stack/step-marks.ts'
+import { isRunnable } from '../../../../services/task/task.ts'
 import { isAllocated } from '../../../allocator/allocated.ts'
 import { isMeshPort } from '../../../allocator/ingress.ts'
 import { bridgingAttachments, servicesByNetwork } from '../../../allocator/replaced-networks.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { isOn } from '../../networks/attachments.ts'
 import { type NetworkMove, networkMoves, onSuccessor } from '../../networks/moves.ts'
+import { hasClients } from '../effects/clients.ts'
 import type { ServicesBefore } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { servicesOf } from '../../revisions/stacks.ts'
+import { servicesOf } from '../../../revisions/stacks.ts'
 
 /** A service that the file no longer declares, and that was not pruned, moves with the others. */
 export function moveLeftOverServices(
@@ -49,7 +50,7 @@ export function describeNetworkMoves(tx: ReadTx, stack: string, plan: StackPlanB
         tx.tasksOfService(id).some(task => isRunnable(task) && isOn(task.spec, move.old.id)),
     )
     if (running.length === 0 || !isAllocated(move.old)) continue
-    if (move.stopsTogether) describeStop(plan, move, running)
+    if (move.stopsTogether) describeStop(tx, plan, move, running)
     else {
       plan.add({ ...step, details: [movingText(tx, move, running)] })
       markAddedServices(tx, plan, move)
@@ -62,19 +63,22 @@ function markAddedServices(tx: ReadTx, plan: StackPlanBuilder, { successor }: Ne
   const text = `its tasks are replaced once more, stop-first, to leave the old network ${nameOf(successor)}`
   for (const service of servicesByNetwork(tx.list('service')).get(successor.id) ?? []) {
     const step = { kind: 'service', name: nameOf(service) }
-    if (plan.step(step)?.change === StackChange.ADD && isInterruptedByReplacement(service))
+    if (plan.step(step)?.change !== StackChange.ADD) continue
+    if (isInterruptedByReplacement(service) && hasClients(tx, service))
       plan.add({ ...step, marks: [interruption(text)] })
   }
 }
 
 function isInterruptedByReplacement({ spec, scaling }: Service): boolean {
   if (!spec || isJob(spec)) return false
-  const stopsFirst = exclusiveReason(spec) !== '' || spec.update?.order !== UpdateOrder.START_FIRST
+  const stopsFirst =
+    exclusiveUpdateReason(spec) !== '' || spec.update?.order !== UpdateOrder.START_FIRST
   const hasHostPort = spec.endpoint?.ports.some(port => !isMeshPort(port)) ?? false
   return stopsFirst && (hasHostPort || desiredReplicas(spec, scaling) === 1)
 }
 
 function describeStop(
+  tx: ReadTx,
   plan: StackPlanBuilder,
   { old, successor }: NetworkMove,
   services: readonly Service[],
@@ -82,7 +86,9 @@ function describeStop(
   const name = nameOf(successor)
   const text = `stops ${namesText(services.map(nameOf))} together, because its old and new subnets overlap; to avoid that, choose a subnet that does not overlap ${old.subnet}`
   const details = ['is replaced; a failed update is rolled back on the new network']
-  plan.add({ kind: 'network', name, details, marks: [interruption(text)] })
+  if (services.some(service => hasClients(tx, service)))
+    plan.add({ kind: 'network', name, details, marks: [interruption(text)] })
+  else plan.add({ kind: 'network', name, details: [...details, text] })
 }
 
 function movingText(tx: ReadTx, { successor }: NetworkMove, services: readonly Service[]): string {

@@ -9,9 +9,8 @@ import {
   type Task,
   v1,
 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
-import { isRunnable, taskName } from '../../../../services/model/task.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isRunnable, taskName } from '../../../../services/task/task.ts'
 import { type AddressUse, claimOn, mustYield } from '../../../allocator/claims.ts'
 import {
   addressesOf,
@@ -21,6 +20,7 @@ import {
 } from '../../../allocator/held-addresses.ts'
 import { hasStaticAddress } from '../../../allocator/settle.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
+import { replacementOutcome } from '../effects/clients.ts'
 import { handoverOrder } from '../effects/order.ts'
 import { partsOf, stackOf } from '../model/labels.ts'
 import { cachedAddressTexts } from '../services/lost-peers.ts'
@@ -62,11 +62,12 @@ function replacementOf(
     .map(task => handoverOrder(tx, service, task, false))
     .flatMap(each => (each.overlaps ? [] : each.reason))
   const order = orderReason === '' ? START_FIRST : STOP_FIRST
-  const interrupts = order === STOP_FIRST && running.length === 1
+  const hasGap = order === STOP_FIRST && running.length === 1
   const text = 'its only task is replaced; to avoid that, declare an address that is not in use'
+  const gap = hasGap ? replacementOutcome(tx, service, text) : undefined
   return {
-    effects: make(v1.ServiceEffects, { order, orderReason, interrupts }),
-    marks: interrupts ? [interruption(text)] : [],
+    effects: make(v1.ServiceEffects, { order, orderReason, ...gap?.effects }),
+    marks: gap?.marks ?? [],
   }
 }
 

@@ -1,43 +1,40 @@
 // Watches a service that an atomic deploy has added. It has no working revision of its own, but the
 // stack has one.
 import type { Node, Service, Task } from '../../../../proto/index.ts'
-import { crashText, hasCrashed, LOOP_FROM } from '../../../../services/model/crash.ts'
-import { isMonitored } from '../../../../services/model/monitor.ts'
-import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
-import { abandonedTask } from '../../../../services/model/restart.ts'
-import { appliedAtMs, byAge, isDesired, taskName } from '../../../../services/model/task.ts'
-import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { hasCrashed } from '../../../../services/task/crash.ts'
+import { isMonitored } from '../../../../services/release/monitor.ts'
+import { appliedAtMs, isDesired } from '../../../../services/task/task.ts'
+import { WATCH_MS } from '../../../../services/release/working-revision.ts'
+import type { ReleaseCause } from '../../../../services/release/cause.ts'
+import {
+  type SlotHistory,
+  slotEvidence,
+  slotHistories,
+} from '../../../../services/release/evidence.ts'
+import type { FailureExcuses } from '../../../../services/release/excuses.ts'
+import { judge } from '../../../../services/release/judge.ts'
+import { RELEASE_POLICIES } from '../../../../services/release/policies.ts'
 import { EXCUSE_MAX_MS } from '../../rollout/watch/dependencies.ts'
-
-/** The tasks of a slot, oldest first, beginning with the first one that came up. */
-type SlotHistory = readonly Task[]
 
 /** Whether a slot that is meant to keep running is still watched. */
 export function hasWatchedSlot(tasks: readonly Task[], nowMs: number): boolean {
   return watchedSlots(tasks, nowMs).some(slot => slot.some(isDesired))
 }
 
-/** Describes a watched slot that has crashed repeatedly or for good, if there is one. */
-export function lateCrashText(
+export function addedServiceFailure(
   service: Service,
   tasks: readonly Task[],
   nodes: ReadonlyMap<string, Node>,
   nowMs: number,
   excuses?: FailureExcuses,
-): string | undefined {
-  for (const slot of watchedSlots(tasks, nowMs)) {
-    const crashed = slot.filter(task => hasCrashed(task) && !excuses?.isExcused(task))
-    const last = crashed.at(-1)
-    if (!last) continue
-    if (abandonedTask(service, slot, nodes) === last)
-      return `${taskName(last)} stopped and will not be restarted: ${crashText(last)}`
-    if (crashed.length >= LOOP_FROM) return `${taskName(last)} keeps crashing: ${crashText(last)}`
-  }
-  return undefined
+): ReleaseCause | undefined {
+  const slots = watchedSlots(tasks, nowMs).map(slot => slotEvidence(service, slot, nodes))
+  return judge({ slots, isExcused: excuses?.isExcused }, RELEASE_POLICIES.added)
 }
 
+/** Returns each watched slot's tasks, beginning with the first one that came up. */
 function watchedSlots(tasks: readonly Task[], nowMs: number): readonly SlotHistory[] {
-  return [...Map.groupBy(tasks.toSorted(byAge), taskName).values()].flatMap(slot => {
+  return slotHistories(tasks).flatMap(slot => {
     const first = slot.findIndex(task => task.status?.runningAtMs && !isMonitored(task))
     return first >= 0 && isSlotWatched(slot.slice(first), nowMs) ? [slot.slice(first)] : []
   })

@@ -1,13 +1,12 @@
 // Decides whether a service that cannot converge counts against the deploy that changed it.
 import type { Service, Task } from '../../../../proto/index.ts'
-import { isReady } from '../../../../services/model/node.ts'
-import { nodeMatches } from '../../../../services/model/task-constraints.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isReady } from '../../../../services/node/node.ts'
+import { nodeMatches } from '../../../../services/task/constraints.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { isLargeEnough } from '../../../../services/resource/demand.ts'
-import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { EXCUSE_MAX_MS, troubleFinder } from '../../rollout/watch/dependencies.ts'
-import { blameFor } from '../../../../services/model/excuses.ts'
+import { blameFor, type FailureExcuses } from '../../../../services/release/excuses.ts'
 
 /** A node that was lost longer than this before the deploy is not expected back. */
 const ABSENCE_MAX_MS = 5 * 60_000

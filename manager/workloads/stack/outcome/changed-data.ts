@@ -2,13 +2,13 @@
 // an ordinary deploy would not: start an old image on data that a new one may have changed.
 // @see docs/design/git.md
 import type { Service, ServiceSpec, Task } from '../../../../proto/index.ts'
-import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { hasSameImage } from '../../../../services/model/same-tasks.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { writtenVolumes } from '../../../../services/model/task-shutdown.ts'
-import { isDesired } from '../../../../services/model/task.ts'
-import { writesData } from '../../../../services/model/written-data.ts'
+import { isSystemPath } from '../../../../services/data/host-path.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { hasSameImage } from '../../../../services/release/same-tasks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { writtenVolumes } from '../../../../services/task/shutdown.ts'
+import { isDesired } from '../../../../services/task/task.ts'
+import { writesUnsharedData } from '../../../../services/data/written-data.ts'
 import { mayHaveRun } from '../../orchestrator/update/migration.ts'
 
 interface ServiceTasks {
@@ -41,5 +41,5 @@ function writersOf({ service, tasks }: ServiceTasks): readonly Task[] {
   return tasks
     .filter(task => isDesired(task) || task.specVersion === service?.meta?.specVersion)
     .filter(task => hasSameImage(task.spec, service?.spec?.task))
-    .filter(task => mayHaveRun(task) && writesData(task))
+    .filter(task => mayHaveRun(task) && writesUnsharedData(service?.spec, task))
 }

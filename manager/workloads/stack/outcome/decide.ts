@@ -16,46 +16,46 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { mayComplete, staysCompleted } from '../../../../services/model/completion.ts'
-import { hasCrashed } from '../../../../services/model/crash.ts'
+import { mayComplete, staysCompleted } from '../../../../services/task/completion.ts'
+import { hasCrashed } from '../../../../services/task/crash.ts'
 import {
   isFailure,
   isProvisional,
   isUndecided,
   isUnfinished,
-} from '../../../../services/model/deploy-outcome.ts'
-import { awaitsEligibleNode, eligibleNodes } from '../../../../services/model/global.ts'
-import {
-  type FailureExcuses,
-  permanentFailureReason,
-} from '../../../../services/model/permanent-failure.ts'
-import { isMonitored, RECOVERY_MS } from '../../../../services/model/monitor.ts'
-import { isLostNode } from '../../../../services/model/node.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { isCompleteAfterRollback } from '../../../../services/model/restart.ts'
-import { isRolloutHeld, rolloutOutcome } from '../../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import { isJob, desiredReplicas } from '../../../../services/model/service.ts'
+} from '../../../../services/release/deploy-outcome.ts'
+import { awaitsEligibleNode, eligibleNodes } from '../../../../services/service/global.ts'
+import { isMonitored, RECOVERY_MS } from '../../../../services/release/monitor.ts'
+import { isLostNode } from '../../../../services/node/node.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { isCompleteAfterRollback } from '../../../../services/task/restart.ts'
+import { isRolloutHeld, rolloutOutcome } from '../../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../../services/release/rollout-record.ts'
+import { reasonOf } from '../../../../services/release/rollout-text.ts'
+import { isJob, desiredReplicas } from '../../../../services/service/service.ts'
 import {
   hasCompleted,
   appliedAtMs,
   byAge,
   isDesired,
   observedState,
-} from '../../../../services/model/task.ts'
-import { isPausedManually, isRollback } from '../../../../services/model/update.ts'
-import { isReverting } from '../../../../services/model/seed.ts'
-import { withoutUnplaced } from '../../../../services/model/autoscale.ts'
-import { behavesAlike } from '../../../../services/model/same-tasks.ts'
+} from '../../../../services/task/task.ts'
+import { isPausedManually, isRollback } from '../../../../services/release/update.ts'
+import { isReverting } from '../../../../services/project/seed.ts'
+import { withoutUnplaced } from '../../../../services/service/autoscale.ts'
+import { behavesAlike } from '../../../../services/release/same-tasks.ts'
 import {
   migrationDeadlineMs,
   isExecuting,
   migrationNames,
-} from '../../../../services/model/migrations.ts'
-import { hasFailedRevision, isWatchOpen } from '../../../../services/model/working-revision.ts'
-import { hasWatchedSlot, lateCrashText } from './added-watch.ts'
+} from '../../../../services/release/migrations.ts'
+import { hasFailedRevision, isWatchOpen } from '../../../../services/release/working-revision.ts'
+import { type ReleaseCause, releaseCauseDetail } from '../../../../services/release/cause.ts'
+import { convergenceFailure } from '../../../../services/release/convergence.ts'
+import type { FailureExcuses } from '../../../../services/release/excuses.ts'
+import { addedServiceFailure, hasWatchedSlot } from './added-watch.ts'
 import { serviceOnChangedData } from './changed-data.ts'
+import { isRetryUnproven } from './retry.ts'
 import type { Takeover } from '../handover/pending.ts'
 import { followUnchanged, type UnchangedVerdict } from './unchanged-watch.ts'
 
@@ -195,14 +195,17 @@ function followWatch(
       : settled
   }
   if (isAdded(service)) {
-    const detail = lateCrashText(service, tasks, nodes, nowMs, excuses)
-    if (detail === undefined) return hasWatchedSlot(tasks, nowMs) ? before : settled
-    const reason = reasonOf(RolloutCode.REASON_TEXT, { detail })
-    return { ...settled, result: ServiceResult.SERVICE_FAILED, reason }
+    const cause = addedServiceFailure(service, tasks, nodes, nowMs, excuses)
+    if (!cause) return hasWatchedSlot(tasks, nowMs) ? before : settled
+    return { ...settled, result: ServiceResult.SERVICE_FAILED, reason: reasonFor(cause) }
   }
   if (!isWatchOpen(service))
     return takesOverRoute && hasWatchedSlot(tasks, nowMs) ? before : settled
   return hasFailedRevision(service) ? failed(ServiceResult.SERVICE_FAILED) : before
+}
+
+function reasonFor(cause: ReleaseCause): RolloutReason {
+  return reasonOf(RolloutCode.REASON_TEXT, { detail: releaseCauseDetail(cause) })
 }
 
 function isAdded({ spec, previousSpec, updateStatus, watch }: Service): boolean {
@@ -219,7 +222,7 @@ function stateOf(services: readonly ServiceOutcome[]): DeployState {
 }
 
 function evaluateService(
-  { services, nodes, target, outcome: { atomic } }: DeployOutcomeInput,
+  { services, nodes, target, nowMs, outcome: { atomic } }: DeployOutcomeInput,
   { name }: ServiceOutcome,
 ): ServiceOutcome {
   const as = (result: ServiceResult): ServiceOutcome => ({ name, result, reason: null })
@@ -244,6 +247,7 @@ function evaluateService(
   const isDone =
     outcome !== 'inProgress' && outcome !== 'paused' && areAllSlotsUp(service, tasks, nodes)
   if (!isDone || found.takeover || found.leavesNetwork) return as(ServiceResult.SERVICE_IN_PROGRESS)
+  if (isRetryUnproven(service, tasks, nowMs)) return as(ServiceResult.SERVICE_IN_PROGRESS)
   const isWatched =
     isWatchOpen(service) ||
     found.takesOverRoute ||
@@ -342,10 +346,11 @@ function failStuckServices(
       withoutUnplaced(service, tasks).tasks,
       migrations.has(name),
     )
-    if (permanentFailureReason(idle, placed, nodes, nowMs) === undefined) return results
+    const state = { service: idle, tasks: placed, nodes, nowMs }
+    if (!convergenceFailure(state)) return results
     // A service with an excuse keeps waiting, but does not delay the verdict on the others.
-    const detail = permanentFailureReason(idle, placed, nodes, nowMs, excuses)
-    if (detail !== undefined) reasons.set(name, reasonOf(RolloutCode.REASON_TEXT, { detail }))
+    const cause = convergenceFailure({ ...state, excuses })
+    if (cause) reasons.set(name, reasonFor(cause))
   }
   return results.map(each => {
     const reason = reasons.get(each.name)

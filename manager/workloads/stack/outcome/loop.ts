@@ -11,19 +11,19 @@ import {
   isProvisional,
   isUndecided,
   isUnfinished,
-} from '../../../../services/model/deploy-outcome.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+} from '../../../../services/release/deploy-outcome.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import { transactionFor } from '../../../access/caller-store.ts'
 import type { CallerIdentity } from '../../../access/principal.ts'
-import type { LeaderLoop, LoopDeps } from '../../../loops/loop.ts'
-import { Reconciler } from '../../../loops/reconciler.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
+import type { LeaderLoop, LoopDeps } from '../../../controller/loop.ts'
+import { Reconciler } from '../../../controller/reconciler.ts'
+import type { LoopWriter } from '../../../controller/writer.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { deployInto } from '../deploy.ts'
 import { declaredAt } from '../history/revisions.ts'
 import { outcomeNow, withVerdict } from './state.ts'
 import type { ApplyBackupSettings } from '../data/backup-settings.ts'
-import { revisionsOf } from '../../revisions/stacks.ts'
+import { revisionsOf } from '../../../revisions/stacks.ts'
 
 const NAME = 'deploys'
 const DEBOUNCE_MS = 100

@@ -5,8 +5,8 @@ import {
   isProvisional,
   isUndecided,
   rollbackTarget,
-} from '../../../../services/model/deploy-outcome.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+} from '../../../../services/release/deploy-outcome.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import { versionedVolumes } from '../../../data/volumes/seed/versions.ts'
 import { nodesById } from '../../../state/nodes-by-id.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -15,8 +15,9 @@ import { isPendingSuccessor, takeoverBy } from '../handover/pending.ts'
 import { currentContent } from '../history/revisions.ts'
 import { isLeavingNetwork, networkMoves } from '../../networks/moves.ts'
 import { excusesOf } from './blame.ts'
+import { retriedSlots } from './retry.ts'
 import { decideOutcome, hasChanged, type StackService } from './decide.ts'
-import { newestRevisionOf, portable, revisionsOf, servicesOf } from '../../revisions/stacks.ts'
+import { newestRevisionOf, portable, revisionsOf, servicesOf } from '../../../revisions/stacks.ts'
 import { hooksOf } from '../../rollout/steps.ts'
 
 export function outcomeNow(
@@ -86,8 +87,10 @@ export function unsettledRevision(tx: ReadTx, name: string): number | undefined 
   const { number, outcome } = newestRevisionOf(tx, name) ?? {}
   if (!outcome) return undefined
   const isPending = isPendingSuccessor(tx)
-  const isMoving = isUndecided(outcome) && networkMoves(tx, name).length > 0
-  return isMoving || servicesOf(tx, name).some(isPending) ? number : undefined
+  const services = servicesOf(tx, name)
+  const isRetry = services.some(each => retriedSlots(each, tx.tasksOfService(each.id)).length > 0)
+  const takesLonger = isUndecided(outcome) && (isRetry || networkMoves(tx, name).length > 0)
+  return takesLonger || services.some(isPending) ? number : undefined
 }
 
 /** Returns the names of the services that were added, changed, scaled or removed since. */

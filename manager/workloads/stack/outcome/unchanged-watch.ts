@@ -10,20 +10,16 @@ import {
   TaskState,
   type UnchangedWatch,
 } from '../../../../proto/index.ts'
-import { crashText, hasCrashed } from '../../../../services/model/crash.ts'
-import { RECOVERY_MS } from '../../../../services/model/monitor.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
-import type { FailureExcuses } from '../../../../services/model/permanent-failure.ts'
-import { abandonedTask } from '../../../../services/model/restart.ts'
-import { reasonOf } from '../../../../services/model/rollout-text.ts'
-import {
-  appliedAtMs,
-  byAge,
-  isDesired,
-  observedState,
-  taskName,
-} from '../../../../services/model/task.ts'
-import { WATCH_MS } from '../../../../services/model/working-revision.ts'
+import { RECOVERY_MS } from '../../../../services/release/monitor.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
+import { reasonOf } from '../../../../services/release/rollout-text.ts'
+import { appliedAtMs, isDesired, observedState } from '../../../../services/task/task.ts'
+import { WATCH_MS } from '../../../../services/release/working-revision.ts'
+import { type ReleaseCause, releaseCauseDetail } from '../../../../services/release/cause.ts'
+import { slotEvidence, slotHistories } from '../../../../services/release/evidence.ts'
+import type { FailureExcuses } from '../../../../services/release/excuses.ts'
+import { judge } from '../../../../services/release/judge.ts'
+import { RELEASE_POLICIES } from '../../../../services/release/policies.ts'
 import { EXCUSE_MAX_MS } from '../../rollout/watch/dependencies.ts'
 
 interface WatchedService {
@@ -55,10 +51,10 @@ export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): U
   const sinceMs = watch.sinceMs || nowMs
   const blamable = isNodeAwaited(input) ? [] : watch.services
   const failures = blamable.flatMap(name => {
-    const detail = lastingCrashText(input, services.get(name), sinceMs)
-    if (detail === undefined) return []
+    const cause = failureSince(input, services.get(name), sinceMs)
+    if (!cause) return []
     const reason = reasonOf(RolloutCode.REASON_TEXT, {
-      detail: `the deploy did not change this service, but ${detail}`,
+      detail: `the deploy did not change this service, but ${releaseCauseDetail(cause)}`,
     })
     return { name, result: ServiceResult.SERVICE_FAILED, reason, unchanged: true }
   })
@@ -72,27 +68,17 @@ export function followUnchanged(input: UnchangedInput, watch: UnchangedWatch): U
   return { failures, ...(open.length > 0 && { watch: { services: [...open], sinceMs } }) }
 }
 
-/**
- * A client often crashes while its server restarts, so a slot must still be crashing some time
- * after its first crash since the changed services came up.
- */
-function lastingCrashText(
+function failureSince(
   { nodes }: UnchangedInput,
   found: WatchedService | undefined,
   sinceMs: number,
-): string | undefined {
+): ReleaseCause | undefined {
   const { service, tasks = [], excuses } = found ?? {}
   if (!service) return undefined
-  for (const slot of Map.groupBy(tasks.toSorted(byAge), taskName).values()) {
-    const crashed = slot.filter(task => hasCrashed(task) && appliedAtMs(task) >= sinceMs)
-    const [first, last] = [crashed[0], crashed.at(-1)]
-    if (!first || !last || excuses?.isExcused(last)) continue
-    if (abandonedTask(service, slot, nodes))
-      return `${taskName(last)} stopped and will not be restarted: ${crashText(last)}`
-    if (appliedAtMs(last) - appliedAtMs(first) >= RECOVERY_MS)
-      return `${taskName(last)} keeps crashing: ${crashText(last)}`
-  }
-  return undefined
+  const slots = slotHistories(tasks)
+    .map(slot => slotEvidence(service, slot, nodes))
+    .map(slot => ({ ...slot, crashes: slot.crashes.filter(task => appliedAtMs(task) >= sinceMs) }))
+  return judge({ slots, isExcused: excuses?.isExcused }, RELEASE_POLICIES.unchanged)
 }
 
 /** Any service may need the one that went down with its node, even if the file does not say so. */

@@ -2,7 +2,6 @@
 import { posix } from 'node:path'
 import { make } from '../../../../proto/codec.ts'
 import {
-  MountType,
   type PathLocation,
   type TaskSpec,
   v1,
@@ -10,16 +9,12 @@ import {
   type VolumeDirectory,
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import {
-  boundDirectory,
-  directoryOn,
-  volumeOfMount,
-  PATH_LABEL,
-} from '../../../../services/model/bound-volume.ts'
-import { isWithin, normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { projectVolume, FILE_LABEL } from '../../../../services/model/project-path.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
+import { boundDirectory, directoryOn, PATH_LABEL } from '../../../../services/data/bound-volume.ts'
+import { isWithin, pathsOverlap } from '../../../../services/data/host-path.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { projectVolume, FILE_LABEL } from '../../../../services/project/project-path.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
 import { partsOf } from '../model/labels.ts'
 import { recordedLocations, pathVolumeName } from './known-locations.ts'
@@ -29,7 +24,7 @@ import {
   usesEachNode,
 } from '../../../data/volumes/directories/mounts.ts'
 import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
-import { mapRetainedSpecs } from '../../../../services/model/working-revision.ts'
+import { mapRetainedSpecs } from '../../../../services/release/working-revision.ts'
 
 const { EMPTY, CONTENT } = v1.PathCopy.State
 const FORMER_PATHS_MAX = 32
@@ -73,7 +68,7 @@ function supersededVolumes(
 ): readonly Volume[] {
   const isMounted = (name: string): boolean =>
     partsOf(tx, 'service', stack).some(({ spec }) =>
-      spec?.task?.container?.mounts.some(mount => volumeOfMount(mount)?.name === name),
+      claimsOfSpec(spec?.task).some(claim => claim.name === name),
     )
   return directoriesOf(tx, stack).filter(volume => {
     const inner = directoryOn(volume, nodeId)
@@ -86,11 +81,9 @@ function supersededVolumes(
 
 function isUsedOnOneNode(tx: ReadTx, stack: string, { path, nodeId }: PathLocation): boolean {
   const bindsOf = (task: TaskSpec | null) =>
-    (task?.container?.mounts ?? []).filter(
-      ({ type, source }) => type === MountType.BIND && isWithin(normalPath(source), path),
-    )
+    claimsOfSpec(task).filter(claim => isWithin(claim.path, path))
   const users = partsOf(tx, 'service', stack).filter(
-    ({ spec }) => spec && bindsOf(spec.task).some(mount => !usesEachNode(spec, mount)),
+    ({ spec }) => spec && bindsOf(spec.task).some(({ mount }) => !usesEachNode(spec, mount)),
   )
   const tasks = users
     .flatMap(({ id }) => tx.tasksOfService(id))

@@ -15,7 +15,7 @@ import {
   hasCarriedFileFields,
   mountsNeedingEntries,
   withoutEntries,
-} from '../../../../services/model/carried-files.ts'
+} from '../../../../services/project/carried-files.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
 import { admitServiceUpdate } from '../../admission/service.ts'
 import type { ReadTx } from '../../../state/store/types.ts'

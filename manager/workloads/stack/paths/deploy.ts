@@ -9,13 +9,13 @@ import {
   type StackStep,
   v1,
 } from '../../../../proto/index.ts'
-import { isSystemPath } from '../../../../services/model/host-path.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { projectVolume, projectKey } from '../../../../services/model/project-path.ts'
-import { isGlobal, isJob, maxReplicas } from '../../../../services/model/service.ts'
-import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
+import { pathsOfService, serviceVolumes } from '../../../../services/data/selections.ts'
+import { isSystemPath } from '../../../../services/data/host-path.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { projectVolume, projectKey } from '../../../../services/project/project-path.ts'
+import { isGlobal, isJob, maxReplicas } from '../../../../services/service/service.ts'
+import { chooseNodes } from '../../../scheduler/data-groups/choose-nodes.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import { serviceVolumes } from '../../../data/volumes/mounted.ts'
 import { rebindDirectory } from './adopt.ts'
 import { recordUnwritten } from './unwritten.ts'
 import { withHostDirectories } from '../../../data/volumes/directories/mounts.ts'
@@ -24,7 +24,7 @@ import { describePath, firstTask, pathContextOf } from '../../../data/paths/advi
 import { isPortable, ownCopy } from '../../../data/paths/home.ts'
 import { hostnames, pathHome } from '../../../data/paths/placement.ts'
 import { changeCopies, withUser } from '../../../data/paths/record.ts'
-import { pathsOfService, serviceOfUser } from '../../../data/paths/task-paths.ts'
+import { serviceOfUser } from '../../../data/paths/users.ts'
 import { requireCurrentMounts } from '../../../data/volumes/directories/release.ts'
 import { addTo } from '../../../../runtime/collections.ts'
 

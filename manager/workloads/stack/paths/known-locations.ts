@@ -1,5 +1,5 @@
 // Finds where earlier deploys of a stack stored its project paths.
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { make } from '../../../../proto/codec.ts'
 import {
   type LocatePathsRequest,
@@ -10,24 +10,24 @@ import {
   type Volume,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { isWithin } from '../../../../services/model/host-path.ts'
+import { isWithin } from '../../../../services/data/host-path.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
 import { leftDirectoryOn } from '../../../data/volumes/directories/release.ts'
 import { findMark } from '../../../data/volumes/marks.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { isEngineUp } from '../../../../services/model/node.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { isEngineUp } from '../../../../services/node/node.ts'
 import { homeNodeIds } from '../../../data/volumes/restore/state.ts'
-import { boundDirectory, PATH_LABEL } from '../../../../services/model/bound-volume.ts'
+import { boundDirectory, PATH_LABEL } from '../../../../services/data/bound-volume.ts'
 import {
   FILE_LABEL,
   locationOf,
   pathBelow,
   projectKey,
-} from '../../../../services/model/project-path.ts'
-import { isGlobal } from '../../../../services/model/service.ts'
+} from '../../../../services/project/project-path.ts'
+import { isGlobal } from '../../../../services/service/service.ts'
 import { partsOf, stackOf } from '../model/labels.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { serviceOfUser } from '../../../data/paths/task-paths.ts'
+import { serviceOfUser } from '../../../data/paths/users.ts'
 import { legacyLocation } from './compat.ts'
 import { currentMountSource, isWritten } from './usage.ts'
 
@@ -145,7 +145,7 @@ function volumeLocations(tx: ReadTx, stack: string): readonly PathLocation[] {
 export function pathVolumeName(stack: string, name: string): string {
   const below = name === '.' ? '' : name.replace(/^\.\//, '')
   const words = pathWords(below)
-  const suffix = words === below ? '' : createHash('sha256').update(name).digest('hex').slice(0, 6)
+  const suffix = words === below ? '' : hash('sha256', name).slice(0, 6)
   return [`${stack}_path`, words, suffix].filter(Boolean).join('-')
 }
 

@@ -11,14 +11,13 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { objectError } from '../../../../runtime/errors.ts'
-import { deployedFiles } from '../../../../services/model/carried-files.ts'
-import { specName } from '../../../../services/model/object-names.ts'
-import { locationOf, projectMounts } from '../../../../services/model/project-path.ts'
-import { isGlobal } from '../../../../services/model/service.ts'
-import { satisfies } from '../../../../services/model/task-constraints.ts'
-import { chooseNodes } from '../../scheduler/data-groups/choose-nodes.ts'
+import { deployedFiles } from '../../../../services/project/carried-files.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
+import { locationOf, projectMounts } from '../../../../services/project/project-path.ts'
+import { isGlobal } from '../../../../services/service/service.ts'
+import { satisfies } from '../../../../services/task/constraints.ts'
+import { chooseNodes } from '../../../scheduler/data-groups/choose-nodes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import { stackOf } from '../model/labels.ts'
 import { knownLocations, pathVolumeName } from './known-locations.ts'
 import { dispensableLocations } from './unwritten.ts'
@@ -76,9 +75,7 @@ export function locateProjectPaths(
  * stays data, unless the client overrides this or no application's data would be left behind.
  */
 export function carriedPaths(tx: ReadTx, request: LocatePathsRequest): readonly string[] {
-  const offered = request.paths.filter(
-    ({ mayTravel, mayBundle }) => mayTravel || (mayBundle && mayWrite(tx, 'bundles')),
-  )
+  const offered = request.paths.filter(({ mayTravel, mayBundle }) => mayTravel || mayBundle)
   if (offered.length === 0) return []
   const known = knownLocations(tx, request)
   const isDispensable = dispensableLocations(tx, request, known)
@@ -112,7 +109,7 @@ function nodeOf(
     throw objectError(
       'FailedPrecondition',
       `service ${specName(spread.spec)}`,
-      `cannot copy ${path.name} to every node of a global service, because the path is larger than ${mayWrite(tx, 'bundles') ? '1 GiB' : '1 MiB (1 GiB after skein upgrade --finish)'}, is declared as data, or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
+      `cannot copy ${path.name} to every node of a global service, because the path is larger than 1 GiB, is declared as data, or is shared with another service that must see changes to it; add the files to the image, or use an absolute path that exists on every node`,
     )
   const [nodeId = ''] = [
     ...users.flatMap(spec => chosen.get(specName(spec)) ?? []),

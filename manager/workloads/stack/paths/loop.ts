@@ -1,25 +1,24 @@
 // Creates the volumes for bound relative paths, and keeps Mount.bindVolume up to date.
-import {
-  MountType,
-  type PathLocation,
-  type Service,
-  type Task,
-  type TaskSpec,
-  type HostPath,
-  type Volume,
+import type {
+  PathLocation,
+  Service,
+  Task,
+  TaskSpec,
+  HostPath,
+  Volume,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import type { PathFacts } from '../../../../runtime/host-paths.ts'
 import { newId } from '../../../../runtime/random.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { withBindVolumes } from '../../../../services/model/bound-volume.ts'
-import { isAgentUp } from '../../../../services/model/node.ts'
-import { pathsRequest } from '../../../../services/model/paths-request.ts'
-import type { LeaderLoop } from '../../../loops/loop.ts'
-import { Reconciler } from '../../../loops/reconciler.ts'
-import type { LoopWriter } from '../../../loops/writer.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
+import { withBindVolumes } from '../../../../services/data/bound-volume.ts'
+import { isAgentUp } from '../../../../services/node/node.ts'
+import { pathsRequest } from '../../../../services/data/paths-request.ts'
+import type { LeaderLoop } from '../../../controller/loop.ts'
+import { Reconciler } from '../../../controller/reconciler.ts'
+import type { LoopWriter } from '../../../controller/writer.ts'
 import { queryEngine } from '../../../nodes/engines/engine-query.ts'
-import { mayWrite } from '../../../state/store/log-format.ts'
 import type { ReadTx, StoreChange } from '../../../state/store/types.ts'
 import { stackOf } from '../model/labels.ts'
 import type { NodeLoopDeps } from '../../../data/volumes/node-orders.ts'
@@ -29,7 +28,7 @@ import {
   linkedService,
   directoriesOf,
 } from '../../../data/volumes/directories/mounts.ts'
-import { retainedSpecs } from '../../../../services/model/working-revision.ts'
+import { retainedSpecs } from '../../../../services/release/working-revision.ts'
 
 const RESPONSE_TIMEOUT_MS = 3_000
 const RETRY_MS = 10_000
@@ -40,7 +39,6 @@ export function directoryVolumes(deps: NodeLoopDeps): LeaderLoop {
   const checked = new WeakSet<HostPath>()
 
   const notice = ({ kind, before, after }: StoreChange): boolean => {
-    if (kind === 'cluster') return before?.logFormat !== after?.logFormat
     if (kind === 'path') return after?.copies.some(copy => copy.projectPaths.length > 0) ?? false
     if (kind === 'volume') return !equal(before?.directory ?? null, after?.directory ?? null)
     if (kind === 'service') return before?.spec !== after?.spec && hasBinds(after?.spec?.task)
@@ -105,7 +103,6 @@ export function directoryVolumes(deps: NodeLoopDeps): LeaderLoop {
   }
 
   const pass = async (writer: LoopWriter): Promise<number | undefined> => {
-    if (!store.view(tx => mayWrite(tx, 'directoryVolumes'))) return undefined
     const stacks = new Set(store.view(bindingServices).flatMap(service => stackOf(service) ?? []))
     if (stacks.size === 0) return undefined
     let isComplete = true
@@ -123,7 +120,7 @@ export function directoryVolumes(deps: NodeLoopDeps): LeaderLoop {
 }
 
 function hasBinds(task: TaskSpec | null | undefined): boolean {
-  return task?.container?.mounts.some(({ type }) => type === MountType.BIND) ?? false
+  return claimsOfSpec(task).some(({ path }) => path !== '')
 }
 
 function bindingServices(tx: ReadTx): readonly Service[] {

@@ -12,8 +12,8 @@ import {
   v1,
   type Volume,
 } from '../../../../proto/index.ts'
-import { isSystemPath, normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
-import { locationOf, pathBelow } from '../../../../services/model/project-path.ts'
+import { isSystemPath, normalPath, pathsOverlap } from '../../../../services/data/host-path.ts'
+import { locationOf, pathBelow } from '../../../../services/project/project-path.ts'
 import { changeCopies } from '../../../data/paths/record.ts'
 import { directoriesOf } from '../../../data/volumes/directories/mounts.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'

@@ -1,7 +1,8 @@
 // Finds out how a stack's services use a project path.
-import { MountType, type ProjectPath } from '../../../../proto/index.ts'
-import { normalPath, pathsOverlap } from '../../../../services/model/host-path.ts'
-import { pathsOfService } from '../../../data/paths/task-paths.ts'
+import type { ProjectPath } from '../../../../proto/index.ts'
+import { claimsOfSpec } from '../../../../services/data/claims.ts'
+import { pathsOfService } from '../../../../services/data/selections.ts'
+import { pathsOverlap } from '../../../../services/data/host-path.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { stackOf } from '../model/labels.ts'
 
@@ -14,8 +15,9 @@ export function currentMountSource(
   const ending = name.replace(/^[./]*\/|^\.+$/, '/')
   for (const { service: serviceName, target } of mounts) {
     const service = tx.byName('service', serviceName).find(each => stackOf(each) === stack)
-    const mount = service?.spec?.task?.container?.mounts.find(each => each.target === target)
-    const path = mount?.type === MountType.BIND ? normalPath(mount.source) : undefined
+    const path = claimsOfSpec(service?.spec?.task).find(
+      ({ mount }) => mount.target === target,
+    )?.path
     if (!pathsOfService(service?.spec).some(bound => bound.path === path)) continue
     if (path === source || ending === '/' || path?.endsWith(ending)) return path
   }

@@ -1,13 +1,17 @@
 // Adds the consequences of the staged changes to the plan. It only reads, and rejects nothing.
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { tiedMemberWarnings } from '../../../../services/model/tied-members.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { tiedMemberWarnings } from '../../../../services/group/tied-members.ts'
+import { versionOf } from '../../../../services/docker/images/version.ts'
+import { isRecordOf } from '../../../../services/image/build-records.ts'
 import { tagWarnings } from '../../../../services/spec/tag-warnings.ts'
 import { holderWarnings } from '../../../data/volumes/holders/placement.ts'
 import { layoutNotices } from '../../../data/volumes/layout-notices.ts'
+import { hasUnbuiltImage } from '../../../nodes/engines/image-id.ts'
+import { cloneOf } from '../../../state/copies.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { autoscaleWarnings } from '../../admission/autoscale.ts'
-import { failoverWarnings } from '../../failover/policy.ts'
-import { destinationWarnings } from '../../failover/readiness.ts'
+import { failoverWarnings } from '../../../relocation/failover/policy.ts'
+import { destinationWarnings } from '../../../relocation/failover/readiness.ts'
 import { adviceFor } from '../services/advice.ts'
 import { addServiceEffects } from '../effects/services.ts'
 import { addVolumeSteps } from '../effects/volumes.ts'
@@ -23,7 +27,7 @@ import { describeTakenAddresses } from '../networks/yielded-addresses.ts'
 import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import { partsOf } from '../model/labels.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
-import { blockedByData } from '../../scheduler/data-groups/blocked.ts'
+import { blockedByData } from '../../../scheduler/data-groups/blocked.ts'
 import { adviseStackBackup } from '../backup/deploy.ts'
 import { plannedBackupGaps } from '../../../data/volumes/backup/gaps.ts'
 import { backupGapText } from '../../../../services/status/backups.ts'
@@ -32,8 +36,8 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   const { declared, stored, earlier, groups, before, replaced } = comparison
   const peers = new StackPeers(stored)
   for (const change of replaced) {
-    const details = adviceFor(tx, { ...change, peers })
-    plan.add({ kind: 'service', name: nameOf(change.after), details })
+    const advice = adviceFor(tx, { ...change, peers })
+    plan.add({ kind: 'service', name: nameOf(change.after), ...advice })
   }
   describeNetworkMoves(tx, declared.name, plan)
   describeJointStops(tx, comparison, plan)
@@ -63,10 +67,21 @@ export function advise(tx: ReadTx, comparison: StackComparison, plan: StackPlanB
   addServiceEffects(tx, comparison, plan)
 }
 
-/** A Git link keeps the deployed image while its name is unchanged, so it needs no such remark. */
+/**
+ * A Git link keeps the deployed image while its name is unchanged, so it needs no such remark.
+ * Neither does a build that the stack has pushed, which stays even if its tag moves, or a sealed
+ * copy, which starts with its source's images.
+ */
 function tagRemarks(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {
   if (!declared.isRollback && tx.byName('link', declared.name)[0]?.paused === '') return []
-  return specs.flatMap(spec => tagWarnings(spec).map(text => `service ${specName(spec)}: ${text}`))
+  if (cloneOf(tx, declared.name)) return []
+  const { name, buildRecords = [] } = declared
+  const records = [...buildRecords, ...(tx.byName('stack', name)[0]?.builds ?? [])]
+  const promoted = new Set(declared.promotion?.images.map(({ service }) => service))
+  return specs
+    .filter(spec => !hasUnbuiltImage(spec) && !promoted.has(specName(spec)))
+    .filter(spec => !records.some(record => isRecordOf(record, versionOf(spec.task?.container))))
+    .flatMap(spec => tagWarnings(spec, name).map(text => `service ${specName(spec)}: ${text}`))
 }
 
 function backupWarnings(tx: ReadTx, { declared, specs }: StackComparison): readonly string[] {

@@ -3,15 +3,15 @@
 import { make } from '../../../../proto/codec.ts'
 import { type CheckpointPlan, type Service, type Stack, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { migrationNames } from '../../../../services/model/migrations.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { hasHookBefore } from '../../../../services/model/pre-start.ts'
-import { hasSameImage, hasSameTasks } from '../../../../services/model/same-tasks.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
+import { migrationNames } from '../../../../services/release/migrations.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { hasHookBefore } from '../../../../services/release/pre-start.ts'
+import { hasSameImage, hasSameTasks } from '../../../../services/release/same-tasks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { hasFailedRevision } from '../../../../services/release/working-revision.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { stackData } from '../../checkpoints/coverage.ts'
-import { newestRevision, withNodeNames } from '../../checkpoints/records.ts'
+import { stackData } from '../../../data/checkpoints/coverage.ts'
+import { newestRevision, withNodeNames } from '../../../data/checkpoints/records.ts'
 import { runningTasks } from '../effects/order.ts'
 import { type StackComparison, stagedServices } from '../model/comparison.ts'
 import type { DeclaredStack } from '../model/declared.ts'
@@ -61,7 +61,7 @@ export function withCheckpointSettings(stack: Stack, { checkpoint }: DeclaredSta
 }
 
 /** Returns the services that run a new image, a hook or a migration. */
-function newCode(tx: ReadTx, { declared, before, specs }: StackComparison): readonly NewCode[] {
+function newCode(tx: ReadTx, { before, specs }: StackComparison): readonly NewCode[] {
   const migrations = migrationNames(specs)
   return [...before].flatMap(([id, old]) => {
     const after = tx.get('service', id)
@@ -69,7 +69,6 @@ function newCode(tx: ReadTx, { declared, before, specs }: StackComparison): read
     const { spec } = after
     const hasNewImage =
       !hasSameImage(old?.spec?.task, spec.task) ||
-      declared.pendingBuilds?.has(nameOf(after)) ||
       (old !== undefined && retriesImage(tx, old, after))
     const isOneShot = migrations.has(nameOf(after)) || (isJob(spec) && !spec.schedule)
     const mayMigrate = isOneShot || hasHookBefore(spec) || Boolean(spec.rollout?.after)

@@ -2,17 +2,18 @@
 // The later phases of a deploy therefore see the stack as it will be.
 import type { Service, ServiceSpec } from '../../../../proto/index.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
-import { mapBackups } from '../../../../services/model/backup-destinations.ts'
-import { groupsOf } from '../../../../services/model/group.ts'
-import { isChange } from '../../../../services/model/stack-steps.ts'
+import { mapBackups } from '../../../../services/backup/destinations.ts'
+import { groupsOf } from '../../../../services/group/group.ts'
+import { isChange } from '../../../../services/stack/steps.ts'
 import { admitAddedReplicas } from '../../../data/volumes/added-replicas.ts'
-import { resolveRoutes } from '../../../nodes/routes/entries.ts'
+import { resolveRoutes } from '../../../routes/entries.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { admitServiceUpdate } from '../../admission/service.ts'
 import { keepAnonymousVolumes } from '../data/anonymous-volumes.ts'
 import { dataWarnings } from '../data/checks.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 import { deployKeptVolumes } from '../data/kept-volumes.ts'
+import { returnRemovedVolumes } from '../data/returning-volumes.ts'
 import { partsOf } from '../model/labels.ts'
 import { deployIgnoredErrors } from '../services/migration-errors.ts'
 import { recordMovedRoutes } from '../handover/routes.ts'
@@ -21,6 +22,7 @@ import { beginHandovers } from '../handover/begin.ts'
 import { moveLeftOverServices } from '../networks/steps.ts'
 import { reserveNames } from '../networks/reserved-names.ts'
 import { restartDependents } from '../services/restarts.ts'
+import { recordSharedImages } from '../services/shared-images.ts'
 import { type ApplyBackupSettings, deployVolume } from '../data/backup-settings.ts'
 import { yieldAddresses } from '../networks/yielded-addresses.ts'
 import type { StackComparison } from '../model/comparison.ts'
@@ -28,6 +30,7 @@ import { StackParts } from './parts.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
 import { deployModeChanges } from '../data/mode-changes.ts'
 import { deployVolumeOptions } from '../data/volume-options.ts'
+import { recordPromotion } from '../promotion/record.ts'
 import { deployStackBackup } from '../backup/deploy.ts'
 
 /** @throws StatusError if a declared object is invalid, or belongs to another stack */
@@ -51,6 +54,7 @@ export function compare(
   // Removals come first, so that a new service can use a removed service's port.
   const leaving = parts.takeOutUndeclared()
   stageServices(tx, parts, declared, plan)
+  returnRemovedVolumes(tx, declared, before, plan)
   plan.warn(recordMovedRoutes(tx, partsOf(tx, 'service', name), served, nowMs))
   const handovers = beginHandovers(tx, declared, stored, before, groups)
   const retiring = stored.filter(({ id }) => tx.get('service', id)?.retiring)
@@ -65,8 +69,10 @@ export function compare(
   moveLeftOverServices(tx, name, before, update)
   yieldAddresses(tx, name, plan)
   restartDependents(tx, plan, before, update)
+  recordPromotion(tx, declared, plan)
+  if (!declared.isRollback) recordSharedImages(tx, before)
   plan.warn(deployIgnoredErrors(tx, declared, [...before.keys()]))
-  plan.warn(dataWarnings(tx, earlier, before, passedData(handovers), declared.convertedSources))
+  plan.warn(dataWarnings(tx, earlier, before, passedData(handovers), declared))
 
   const specs = [...before.keys()].flatMap(id => tx.get('service', id)?.spec ?? [])
   const changes = plan.steps().filter(isChange)

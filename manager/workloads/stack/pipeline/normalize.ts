@@ -2,19 +2,23 @@
 import { withRelocatedPaths } from '../../../data/volumes/directories/relocated.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { withRestoredLogin } from '../../admission/logins.ts'
-import { requireNoRollback } from '../../checkpoints/records.ts'
+import { requireNoRollback } from '../../../data/checkpoints/records.ts'
 import type { DeclaredStack } from '../model/declared.ts'
+import { requireUsableClone } from '../lifecycle/clone-removal.ts'
 import { finishRemoval } from '../lifecycle/removal.ts'
 import { ErrorCollector } from '../../../../runtime/error-collector.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import { checkDefaultBridge, checkEngineDefaults } from '../../admission/engine-defaults.ts'
 import { withPortAddresses } from '../../admission/port-addresses.ts'
+import { sealDeploy } from '../seal/rewrite.ts'
 import { withStoredValues } from './stored-values.ts'
 
 /** A revision stores no registry logins, and its paths may have moved since, so both are updated. */
-export function normalize(tx: Tx, declared: DeclaredStack): DeclaredStack {
-  requireNoRollback(tx, declared.name)
-  finishRemoval(tx, tx.byName('stack', declared.name)[0], declared.nowMs)
+export function normalize(tx: Tx, requested: DeclaredStack): DeclaredStack {
+  requireNoRollback(tx, requested.name)
+  requireUsableClone(tx, requested.name)
+  finishRemoval(tx, tx.byName('stack', requested.name)[0], requested.nowMs)
+  const declared = sealDeploy(tx, requested)
   if (!declared.isRollback) return withNetworkDefaults(tx, withStoredValues(tx, declared))
   const services = declared.services.map(each => ({
     ...each,

@@ -10,26 +10,27 @@ import {
   type StackPart,
   v1,
 } from '../../../../proto/index.ts'
-import { settingsText } from '../../../../services/model/checkpoint.ts'
+import { settingsText } from '../../../../services/data/checkpoint.ts'
 import { withCheckpointSettings } from './checkpoint.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { displayName, nameOf, specName } from '../../../../services/model/object-names.ts'
+import { displayName, nameOf, specName } from '../../../../services/kinds/object-names.ts'
 import { checkPorts } from '../../../allocator/ports.ts'
-import type { Tables, Tx } from '../../../state/store/types.ts'
+import type { ReadTx, Tables, Tx } from '../../../state/store/types.ts'
 import { withLogins } from '../../admission/logins.ts'
 import { admitNewService } from '../../admission/service.ts'
 import { changeStep, createStep } from '../services/change-step.ts'
 import type { DeclaredResource, DeclaredService, DeclaredStack } from '../model/declared.ts'
-import { PART_KINDS, type PartKind, partsOf, stackOf } from '../model/labels.ts'
+import { declaredNameOf, PART_KINDS, type PartKind, partsOf, stackOf } from '../model/labels.ts'
 import { deployNetwork } from '../networks/deploy.ts'
 import { requireExternalExists, requireOwnedByStack } from '../model/ownership.ts'
 import { deployPayload, type PayloadKind, withVersions } from '../services/payloads.ts'
 import { pruneServices } from '../handover/begin.ts'
 import { changedFileTargets } from '../data/seeded-files.ts'
 import { StackServiceUpdates } from '../services/updates.ts'
-import { supersededParts } from './superseded.ts'
 import type { ServiceReplacement } from '../model/comparison.ts'
 import type { StackPlanBuilder } from '../model/plan.ts'
+import { successorName } from '../../../allocator/replaced-networks.ts'
+import { createInCopy } from '../seal/first-start.ts'
 
 /** Writes each object to the transaction, and adds its step to the plan. */
 export class StackParts {
@@ -164,8 +165,10 @@ export class StackParts {
   #create({ spec, newId }: DeclaredService): void {
     const versioned = withVersions(spec, this.versions)
     const fresh = admitNewService(this.#tx, newId, versioned, this.updates.origin(spec))
-    const service = this.#declared.isRollback ? { ...fresh, rollout: null } : fresh
-    this.#tx.create('service', service)
+    const { isRollback, copyStart, nowMs } = this.#declared
+    const service = isRollback ? { ...fresh, rollout: null } : fresh
+    if (copyStart) createInCopy(this.#tx, fresh, copyStart, nowMs)
+    else this.#tx.create('service', service)
     this.#plan.add(createStep(spec, service.rollout !== null))
   }
 
@@ -207,4 +210,28 @@ export class StackParts {
   #stack(): Stack | undefined {
     return this.#tx.byName('stack', this.#declared.name)[0]
   }
+}
+
+/**
+ * Returns the IDs of superseded secret and config versions, and of replaced networks.
+ * They are removed even without `prune`, because no Compose file refers to them.
+ * @param kept IDs of the versions that the deploy uses
+ */
+function supersededParts(
+  tx: ReadTx,
+  { name: stack, secrets, configs }: DeclaredStack,
+  kept: Readonly<Record<PartKind, ReadonlySet<string>>>,
+): ReadonlySet<string> {
+  const sources = {
+    secret: new Set(secrets.map(({ name }) => name)),
+    config: new Set(configs.map(({ name }) => name)),
+  }
+  return new Set([
+    ...partsOf(tx, 'network', stack).flatMap(each => (successorName(each) ? each.id : [])),
+    ...(['secret', 'config'] as const).flatMap(kind =>
+      partsOf(tx, kind, stack)
+        .filter(each => sources[kind].has(declaredNameOf(each)) && !kept[kind].has(each.id))
+        .map(each => each.id),
+    ),
+  ])
 }

@@ -1,6 +1,6 @@
 // Assigns the stack's data to nodes. This follows the validation, which has to see where the data
 // was before the deploy.
-import { dataLeftBehind } from '../../../../services/model/step-marks.ts'
+import { dataLeftBehind } from '../../../../services/stack/step-marks.ts'
 import { awaitDownNodes } from '../../../data/paths/unchecked.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { deployPaths } from '../paths/deploy.ts'

@@ -1,7 +1,7 @@
 // Remembers the remarks of a stack's last deploy, so that the next one can tell which are new.
 import type { Stack } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { isRemarkId, type Remark } from '../../../../services/model/remarks.ts'
+import { isRemarkId, type Remark } from '../../../../services/stack/remarks.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 

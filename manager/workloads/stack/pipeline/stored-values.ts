@@ -1,13 +1,13 @@
 // A file that was exported without the "secrets" permission has placeholders for hidden values.
 // They are replaced before anything is compared, so that they never count as a change.
-import type { FieldPolicy } from '../../../../services/fields/field.ts'
+import type { FieldPolicy } from '../../../../services/permissions/field.ts'
 import {
   CONFIG_SPEC,
   NETWORK_SPEC,
   SECRET_SPEC,
   VOLUME_SPEC,
-} from '../../../../services/fields/specs.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+} from '../../../../services/permissions/specs.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import { ownerOf } from '../../../state/owner.ts'
 import type { ReadTx, Tables } from '../../../state/store/types.ts'
 import { withErrorContext } from '../../admission/error-context.ts'

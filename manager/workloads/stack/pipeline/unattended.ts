@@ -3,18 +3,18 @@
 import { DependencyCondition, type Node, type Service } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { namesText } from '../../../../services/format/counted.ts'
-import { isVolatile } from '../../../../services/model/host-path.ts'
-import { nameOf, nodeNameOf } from '../../../../services/model/object-names.ts'
-import { isRunningAsDesired, taskName } from '../../../../services/model/task.ts'
-import { satisfies } from '../../../../services/model/task-constraints.ts'
+import { isVolatile } from '../../../../services/data/host-path.ts'
+import { nameOf, nodeNameOf } from '../../../../services/kinds/object-names.ts'
+import { isRunningAsDesired, taskName } from '../../../../services/task/task.ts'
+import { satisfies } from '../../../../services/task/constraints.ts'
 import { isLargeEnough } from '../../../../services/resource/demand.ts'
-import { leftVolumesText } from '../../../data/left-volumes.ts'
+import { leftVolumesText, SET_ASIDE_ADVICE } from '../../../data/left-volumes.ts'
 import { abandonedData, dataMounts, emptyCopies } from '../../../data/mount-changes.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { firstUnplaceable } from '../../scheduler/room.ts'
+import { firstUnplaceable } from '../../../scheduler/room.ts'
 import { shouldKeepRunning } from '../data/checks.ts'
 import { quorumWarnings } from '../groups/checks.ts'
-import { servicesOf } from '../../revisions/stacks.ts'
+import { servicesOf } from '../../../revisions/stacks.ts'
 import { imageVolumeWarnings } from '../../../data/image-volumes.ts'
 import type { DeclaredStack } from '../model/declared.ts'
 
@@ -122,10 +122,10 @@ function leftDataRisks(old: Service, all: readonly Service[]): readonly string[]
 }
 
 function removalRisks(tx: ReadTx, old: Service, added: readonly Service[]): readonly string[] {
-  const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [])
+  const left = leftVolumesText(tx, old.keptVolumes?.slots ?? [], SET_ASIDE_ADVICE)
   const [successor] = shouldKeepRunning(old) ? added : []
   return [
-    left !== '' && `it is removed, and no rollback restores its anonymous volumes. ${left}`,
+    left !== '' && `it is removed, and no other service inherits its anonymous volumes. ${left}`,
     successor !== undefined &&
       `it is removed at once, and ${nameOf(successor)}, which may be its new name, serves nothing until it has started`,
   ].filter(text => text !== false)

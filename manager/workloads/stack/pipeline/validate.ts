@@ -6,7 +6,6 @@ import type { ReadTx } from '../../../state/store/types.ts'
 import { checkJoined } from '../../admission/joined.ts'
 import { checkOrder } from '../../admission/order.ts'
 import { checkServiceRoutes } from '../../admission/route-checks.ts'
-import { checkManagerReleases } from '../model/manager-releases.ts'
 import { checkRisks } from '../data/risks.ts'
 import { checkDeclaredSharing } from '../data/undeclared-sharing.ts'
 import { checkUnattended } from './unattended.ts'
@@ -21,7 +20,6 @@ export function validate(tx: ReadTx, comparison: StackComparison): void {
   errors.run(() => checkServiceRoutes(tx, before, nowMs))
   // Stop at the first error, so that a dependency cycle is reported only once.
   errors.run(() => services.forEach(({ spec }) => checkOrder(tx, spec)))
-  errors.run(() => checkManagerReleases(tx, comparison))
   errors.run(() => {
     // The missing line also decides whether a volume can be backed up.
     checkDeclaredSharing(tx, comparison)

@@ -1,8 +1,8 @@
 // Records a deploy in the history of the stack and its services.
 import type { CheckpointPlan } from '../../../../proto/index.ts'
-import { specName } from '../../../../services/model/object-names.ts'
+import { specName } from '../../../../services/kinds/object-names.ts'
 import type { Tx } from '../../../state/store/types.ts'
-import { recordRevisions } from '../../revisions/history.ts'
+import { recordRevisions } from '../../../revisions/history.ts'
 import { recordStackRevision } from '../history/revisions.ts'
 import { checkSize, fitsInTransaction } from '../history/size.ts'
 import { recordSource } from '../history/source.ts'

@@ -5,18 +5,19 @@ import {
   UpdateOrder,
   type Service,
   type ServiceSpec,
+  type StackStep,
 } from '../../../../proto/index.ts'
-import { migrationJobOf } from '../../../../services/model/migrations.ts'
-import { hasHealthcheck } from '../../../../services/model/monitor.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { isRunnable } from '../../../../services/model/task.ts'
+import { migrationJobOf } from '../../../../services/release/migrations.ts'
+import { hasHealthcheck } from '../../../../services/release/monitor.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { isRunnable } from '../../../../services/task/task.ts'
 import {
   hasFailedRevision,
   mayFailRevision,
   mayReturn,
-} from '../../../../services/model/working-revision.ts'
-import { writesData } from '../../../../services/model/written-data.ts'
+} from '../../../../services/release/working-revision.ts'
+import { writesUnsharedData } from '../../../../services/data/written-data.ts'
 import { orderSuggestions } from '../../../../services/spec/default-order.ts'
 import { referencedService } from '../../../state/name-binding.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
@@ -25,9 +26,9 @@ import { memoized } from '../../../../runtime/collections.ts'
 import { equal } from '../../../../runtime/equal.ts'
 import { routePortsOf } from '../../../../services/routes/servers.ts'
 import { publishedTargets } from '../../../../services/routes/address.ts'
-import { portsText } from '../../../../services/model/listening.ts'
-import { alikeServices, mayBeInGroup, runsSameProgram } from '../../../../services/model/group.ts'
-import { groupSettings } from '../../../../services/model/group-settings.ts'
+import { portsText } from '../../../../services/task/listening.ts'
+import { alikeServices, mayBeInGroup, runsSameProgram } from '../../../../services/group/group.ts'
+import { groupSettings } from '../../../../services/group/settings.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { sharedFileChange } from '../../rollout/returning-files.ts'
 import { areConnected, neighborsOf } from '../../rollout/watch/dependencies.ts'
@@ -57,9 +58,23 @@ const ADVISERS: readonly Adviser[] = [
   startFirstAdvice,
 ]
 
+/** These concern the file rather than the change, so every release repeats them. */
+const ROUTINE: ReadonlySet<Adviser> = new Set([
+  healthCheckAdvice,
+  migrationAdvice,
+  startFirstAdvice,
+])
+
 /** Call this once all services of the stack have been written to `tx`. */
-export function adviceFor(tx: ReadTx, change: AdviceInput): readonly string[] {
-  return ADVISERS.flatMap(advise => advise(tx, change))
+export function adviceFor(
+  tx: ReadTx,
+  change: AdviceInput,
+): Pick<StackStep, 'details' | 'routineDetails'> {
+  const advice = ADVISERS.map(advise => ({ advise, texts: advise(tx, change) }))
+  return {
+    details: advice.flatMap(({ texts }) => texts),
+    routineDetails: advice.flatMap(({ advise, texts }) => (ROUTINE.has(advise) ? texts : [])),
+  }
 }
 
 function startFirstAdvice(_: ReadTx, { requested, after }: ServiceReplacement): readonly string[] {
@@ -85,7 +100,8 @@ function healthCheckAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly 
 
 /** A service with data stops first, and its outage may outlast the minute that a neighbor gets. */
 function dependsOnAdvice(tx: ReadTx, { after }: ServiceReplacement): readonly string[] {
-  const hasData = ({ id }: Service): boolean => tx.tasksOfService(id).some(writesData)
+  const hasData = ({ id, spec }: Service): boolean =>
+    tx.tasksOfService(id).some(task => writesUnsharedData(spec, task))
   if (!after.watch || !mayFailRevision(after) || after.spec?.rollout?.dependsOn.length) return []
   if (hasData(after)) return []
   const restartsToo = ({ watch }: Service): boolean =>

@@ -7,17 +7,17 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { portText, taskPortsText } from '../../../../services/format/ports.ts'
-import { mayComplete } from '../../../../services/model/completion.ts'
-import { nameOf, specName } from '../../../../services/model/object-names.ts'
-import { phaseTexts } from '../../../../services/model/rollout.ts'
+import { mayComplete } from '../../../../services/task/completion.ts'
+import { nameOf, specName } from '../../../../services/kinds/object-names.ts'
+import { phaseTexts } from '../../../../services/release/rollout.ts'
 import { routeId } from '../../../../services/routes/identity.ts'
 import { diffSpecs, replacesTasks } from '../../../../services/spec/diff.ts'
 import { summarizeSpecs } from '../../../../services/spec/summary.ts'
-import { desiredReplicas } from '../../../../services/model/service.ts'
+import { desiredReplicas } from '../../../../services/service/service.ts'
 import { changeLines } from '../../../../services/spec/change-text.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { hidden } from '../../../../services/fields/field.ts'
-import { SERVICE_SPEC } from '../../../../services/fields/specs.ts'
+import { hidden } from '../../../../services/permissions/field.ts'
+import { SERVICE_SPEC } from '../../../../services/permissions/specs.ts'
 import { stepContent } from '../model/plan.ts'
 
 const DETAILS_MAX = 8
@@ -27,7 +27,7 @@ export function createStep(spec: ServiceSpec, isRollout: boolean): StackStep {
     details: [...newPortTexts(null, spec), ...(isRollout ? phasesOf(spec, revealsValues) : [])],
   }))
   const step = { kind: 'service', change: StackChange.ADD, name: specName(spec) }
-  return make(v1.StackStep, { ...step, ...content })
+  return make(v1.StackStep, { ...step, ...content, routineDetails: phasesOf(spec, false) })
 }
 
 /** @param causes are listed before the changes */
@@ -45,12 +45,17 @@ export function changeStep(
   const networkName = (id: string): string => nameOf(tx.get('network', id)) || id
   const [had, has] = [desiredReplicas(before, scaling), desiredReplicas(after, carried)]
   const isRescaled = had !== has && (before.autoscale !== null || after.autoscale !== null)
+  const routineDetails = [...phasesOf(after, false)]
+  const isSameImageName = before.task?.container?.image === after.task?.container?.image
   const content = stepContent(revealsValues => {
     const summary = summarizeSpecs(before, after, revealsValues).filter(
       ({ path }) =>
         !path.startsWith('task.restart.unless') && !removed.some(id => path === `routes[${id}]`),
     )
     const more = summary.length - DETAILS_MAX
+    // The step's effects or a build report a new version, so its hashes add little.
+    const version = isSameImageName && summary.find(({ path }) => path === 'task.container.image')
+    if (version && !revealsValues) routineDetails.push(...changeLines(version, networkName))
     return {
       details: [
         ...causes,
@@ -69,7 +74,12 @@ export function changeStep(
       })),
     }
   })
-  return make(v1.StackStep, { ...step, ...content, replacesTasks: replacesTasks(before, after) })
+  return make(v1.StackStep, {
+    ...step,
+    ...content,
+    routineDetails,
+    replacesTasks: replacesTasks(before, after),
+  })
 }
 
 /** Lists the ports that a deploy opens. Unlike other changes, they are never left out of a plan. */

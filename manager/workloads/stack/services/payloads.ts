@@ -9,7 +9,7 @@ import {
   StackChange,
 } from '../../../../proto/index.ts'
 import { equal } from '../../../../runtime/equal.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { Tables, Tx } from '../../../state/store/types.ts'
 import { labelled, partsOf, SOURCE_LABEL, declaredNameOf } from '../model/labels.ts'
 import { requireOwnedByStack } from '../model/ownership.ts'

@@ -1,8 +1,8 @@
 // Finds the services of a stack that a change of another service affects. Many services of a deploy
 // ask the same question, such as who is on a network, so each question is answered only once.
 import type { Service, ServiceSpec } from '../../../../proto/index.ts'
-import { effectiveService } from '../../../../services/model/rollout.ts'
-import { outgoingSpec } from '../../../../services/model/working-revision.ts'
+import { effectiveService } from '../../../../services/release/rollout.ts'
+import { outgoingSpec } from '../../../../services/release/working-revision.ts'
 import { isOn } from '../../networks/attachments.ts'
 
 /** Use it only while the transaction does not change. */
@@ -28,9 +28,9 @@ export class StackPeers {
     const key = `${networkIds.join()} ${question}`
     const isPeer = (peer: Service): boolean =>
       !peer.oneOff && !peer.rollout?.hookOf && isOnAny(servingSpec(peer), networkIds)
-    const answer =
-      this.#answers.get(key) ?? this.stored.filter(each => isPeer(each) && matches(each))
-    this.#answers.set(key, answer)
+    const answer = this.#answers.getOrInsertComputed(key, () =>
+      this.stored.filter(each => isPeer(each) && matches(each)),
+    )
     return answer.filter(({ id }) => id !== service.id)
   }
 }

@@ -1,12 +1,12 @@
 // Computes what a stored service becomes when a deploy or rollback declares it.
 import { type Service, type ServiceSpec } from '../../../../proto/index.ts'
-import { isDirty } from '../../../../services/model/outdated.ts'
-import { hasCompleted, isDesired } from '../../../../services/model/task.ts'
-import { isRollback } from '../../../../services/model/update.ts'
+import { isDirty } from '../../../../services/task/outdated.ts'
+import { hasCompleted, isDesired } from '../../../../services/task/task.ts'
+import { isRollback } from '../../../../services/release/update.ts'
 import { replacesTasks } from '../../../../services/spec/diff.ts'
-import { effectiveService } from '../../../../services/model/rollout.ts'
-import { rolloutOf } from '../../../../services/model/rollout-record.ts'
-import { hasFailedRevision } from '../../../../services/model/working-revision.ts'
+import { effectiveService } from '../../../../services/release/rollout.ts'
+import { rolloutOf } from '../../../../services/release/rollout-record.ts'
+import { hasFailedRevision } from '../../../../services/release/working-revision.ts'
 import { restoredImages } from '../../../nodes/engines/image-id.ts'
 import { type SpecOrigin, admitServiceUpdate } from '../../admission/service.ts'
 import { transition } from '../../rollout/machine.ts'
@@ -104,7 +104,14 @@ export class StackServiceUpdates {
   origin(spec: ServiceSpec): Required<SpecOrigin> {
     const { nowMs, message, images = new Map() } = this.#declared
     const resolved = this.#declared.isRollback ? restoredImages(spec) : images
-    return { nowMs, message, images: resolved, mayChangeMode: true, isReleased: this.isReleased }
+    return {
+      nowMs,
+      message,
+      images: resolved,
+      mayChangeMode: true,
+      announces: true,
+      isReleased: this.isReleased,
+    }
   }
 }
 

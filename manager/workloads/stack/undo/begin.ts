@@ -15,22 +15,21 @@ import {
   isSetAside,
   shortCheckpointId,
   takenCheckpoints,
-} from '../../../../services/model/checkpoint.ts'
-import { nameOf, nodeName } from '../../../../services/model/object-names.ts'
-import { earlierManager } from '../../../state/earlier-manager.ts'
+} from '../../../../services/data/checkpoint.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx, Tx } from '../../../state/store/types.ts'
-import { stackData } from '../../checkpoints/coverage.ts'
+import { stackData } from '../../../data/checkpoints/coverage.ts'
 import {
   changeCheckpoints,
   requireNoRollback,
   resolveCheckpoint,
   withNodeNames,
-} from '../../checkpoints/records.ts'
-import { requireScopeSupport } from '../../checkpoints/overlap.ts'
-import { defaultCheckpoint } from '../../checkpoints/retention.ts'
-import { failed } from '../../checkpoints/take.ts'
-import { restoreObstacle, restoreTargets } from '../../checkpoints/targets.ts'
-import { servicesOf } from '../../revisions/stacks.ts'
+} from '../../../data/checkpoints/records.ts'
+import { requireScopeSupport } from '../../../data/checkpoints/overlap.ts'
+import { defaultCheckpoint } from '../../../data/checkpoints/retention.ts'
+import { failed } from '../../../data/checkpoints/take.ts'
+import { restoreObstacle, restoreTargets } from '../../../data/checkpoints/targets.ts'
+import { servicesOf } from '../../../revisions/stacks.ts'
 import { runningTasks } from '../effects/order.ts'
 import { runningRevision } from '../history/as-found.ts'
 import { stopServices } from '../lifecycle/stop.ts'
@@ -56,7 +55,7 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
   if (!checkpoint) throw noCheckpoint(tx, stack, revision)
   const obstacle =
     checkpoint.state === State.READY
-      ? stackObstacle(tx, stack, checkpoint) || restoreObstacle(tx, stack, checkpoint)
+      ? setAsideObstacle(stack, checkpoint) || restoreObstacle(tx, stack, checkpoint)
       : checkpoint.error || 'it is still being taken'
   requireScopeSupport(tx, restoreTargets(tx, stack, checkpoint, ''))
   if (obstacle === '') return checkpoint
@@ -64,12 +63,6 @@ export function chooseCheckpoint(tx: ReadTx, stack: Stack, choice: RollbackChoic
     'FailedPrecondition',
     `cannot restore checkpoint ${shortCheckpointId(checkpoint.id)} of stack ${name}: ${obstacle}`,
   )
-}
-
-function stackObstacle(tx: ReadTx, stack: Stack, checkpoint: Checkpoint): string {
-  const manager = earlierManager(tx)
-  if (manager) return `manager ${nodeName(manager)} runs an earlier release; run: skein upgrade`
-  return setAsideObstacle(stack, checkpoint)
 }
 
 /** Returns '' if the stack can set aside more data. @param checkpoint the one that this uses up */
@@ -118,7 +111,7 @@ export function restorePlan(
   })
 }
 
-/** Stops the stack and stores the rollback, which the checkpoint loop then carries out. */
+/** Stops the stack and stores the rollback, which then runs as a data operation. */
 export function beginRollback(
   tx: Tx,
   stack: Stack,

@@ -6,11 +6,11 @@ import {
   isSetAside,
   shortCheckpointId,
   takenCheckpoints,
-} from '../../../../services/model/checkpoint.ts'
-import { DEPLOY_STATES } from '../../../../services/model/deploy-outcome.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+} from '../../../../services/data/checkpoint.ts'
+import { DEPLOY_STATES } from '../../../../services/release/deploy-outcome.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import { hasSucceeded, revisionOf } from '../../checkpoints/retention.ts'
+import { hasSucceeded, revisionOf } from '../../../data/checkpoints/retention.ts'
 
 /** @param revision the value of `--to`, or 0 */
 export function noCheckpoint(tx: ReadTx, stack: Stack, revision: number): StatusError {

@@ -1,8 +1,8 @@
 // Adapts the plan of a rollback to one with data, which stops and starts every service.
 import { make } from '../../../../proto/codec.ts'
 import { type StackStep, v1 } from '../../../../proto/index.ts'
-import { isJob } from '../../../../services/model/service.ts'
-import { interruption } from '../../../../services/model/step-marks.ts'
+import { isJob } from '../../../../services/service/service.ts'
+import { interruption } from '../../../../services/stack/step-marks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { dataLocations } from '../effects/data.ts'
 import { runningTasks } from '../effects/order.ts'

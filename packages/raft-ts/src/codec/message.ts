@@ -250,9 +250,7 @@ function readBody(
         total: reader.uint(),
         data: reader.bytes(),
       }
-      // The previous release did not send a hash. Decode its snapshot chunks anyway, so that the
-      // snapshot can be rejected with a clear reason.
-      const hash = reader.remaining > 0 ? reader.bytes() : new Uint8Array(0)
+      const hash = reader.bytes()
       return { type, ...envelope, ...chunk, ...(hash.length > 0 && { hash }) }
     }
     case 'snapshotChunkResponse':

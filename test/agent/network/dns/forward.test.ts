@@ -76,6 +76,32 @@ t.test('does not query a DNS server on a network that the task is not on', async
   )
 })
 
+t.test('forwards nothing for a sealed network, even if the client is not listed yet', async t => {
+  const { server, asked } = harness(exchange => reply(exchange, '192.0.2.7'))
+  const endpoints = [aTask('a', '10.1.0.2', 'h1', { nameservers: ['192.0.2.53'] })]
+  for (const sealed of [true, false]) {
+    server.setTables('h1', [aTable(1, ['h1', 'h2'], { sealed, endpoints })])
+    for (const source of ['10.1.0.2', '10.1.0.9', '10.1.0.253'])
+      for (const name of ['example.com', 'printer']) await server.handle(query(name), source, 'udp')
+    t.equal(asked.length, sealed ? 0 : 4)
+  }
+})
+
+t.test('a task with only internal networks uses only the DNS servers on them', async t => {
+  const { server, asked } = harness(exchange => reply(exchange, '192.0.2.7'))
+  const endpoints = [
+    aTask('a', '10.1.0.2', 'h1', { internal: true }),
+    aTask('b', '10.1.0.3', 'h1', { internal: true, nameservers: ['192.0.2.53', '10.1.0.53'] }),
+    aTask('c', '10.1.0.4', 'h1'),
+  ]
+  server.setTables('h1', [aTable(1, ['h1'], { internal: true, endpoints })])
+  for (const last of [2, 3, 4]) await server.handle(query('example.com'), `10.1.0.${last}`, 'udp')
+  t.strictSame(
+    asked.map(exchange => exchange.server),
+    ['10.1.0.53', '9.9.9.9'],
+  )
+})
+
 t.test('forwards a single-label name and returns NXDOMAIN if no resolver has it', async t => {
   const { server, port, asked } = harness(
     exchange =>

@@ -1,16 +1,19 @@
 // Goal: every request is recorded exactly once, with its route and task, across reloads and agent
 // restarts. A reader that is absent or stalled fails no request, and the loss is recorded.
 // Method: real HAProxy 2.6 and 3.0 on loopback, and a log archive in a temporary directory.
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { Agent } from 'node:http'
+import { Agent, createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import t, { type Test } from 'tap'
+import { WebSocketServer } from 'ws'
 import { RELOAD_INTERVAL_MS } from '../../../../agent/proxy/haproxy/instance.ts'
 import { workersFile } from '../../../../agent/proxy/haproxy/recorder.ts'
 import { MASTER_SOCKET } from '../../../../agent/proxy/haproxy/types.ts'
 import { LOSSES } from '../../../../agent/proxy/request-log.ts'
 import { EndpointState } from '../../../../proto/index.ts'
 import { HEALTH_PATH } from '../../../../services/routes/settings.ts'
-import { parseRequestLine } from '../../../../services/routes/requests.ts'
+import { isSlowRequest, parseRequestLine } from '../../../../services/routes/requests.ts'
 import { certificateEntry, endpointEntry, type ProxyStateParts, routeEntry } from '../states.ts'
 import { DrivenProxy } from './driven-proxy.ts'
 import { testEachVersion } from './plan/fixture.ts'
@@ -56,7 +59,7 @@ async function send(t: Test, proxy: DrivenProxy, count: number, path: string, ex
   return failed
 }
 
-testEachVersion(t, 'by default, only failed requests are recorded', async (t, version) => {
+testEachVersion(t, 'by default, failed requests are recorded', async (t, version) => {
   const proxy = await DrivenProxy.create(t, version)
   const task = await startTask(t, 'web', 'one')
   const routes = [
@@ -96,6 +99,37 @@ testEachVersion(t, 'by default, only failed requests are recorded', async (t, ve
   await proxy.apply({ ...state, frame: { accessLog: 'off' } })
   t.equal(await post(proxy, 'web.test', { path: '/500' }), '500')
   t.notMatch(await proxy.command('show events requests'), '/500')
+  t.strictSame(proxy.warnings(), [])
+})
+
+testEachVersion(t, 'by default, slow requests are recorded, but no streams', async (t, version) => {
+  const proxy = await DrivenProxy.create(t, version)
+  const afterDelay = (respond: () => void): void => void setTimeout(respond, 1_200)
+  const server = createServer(({ url }, response) => {
+    if (url?.endsWith('events')) response.setHeader('content-type', 'text/event-stream')
+    if (url?.startsWith('/open')) response.flushHeaders()
+    if (url === '/prompt') response.end()
+    else afterDelay(() => response.end())
+  })
+  const sockets = new WebSocketServer({ noServer: true })
+  server.on('upgrade', (request, socket, head) =>
+    afterDelay(() => sockets.handleUpgrade(request, socket, head, client => client.close())),
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close().closeAllConnections())
+  const { port } = server.address() as AddressInfo
+  await proxy.apply({ routes: [WEB], endpoints: [endpointEntry('web', port, { taskId: 'one' })] })
+  const paths = ['/prompt', '/late', '/late-events', '/open-download', '/open-events']
+  const [isOpen, ...results] = await Promise.all([
+    openWebSocket(t, proxy, 'web.test'),
+    ...paths.map(path => post(proxy, 'web.test', { path })),
+  ])
+  t.strictSame([await isOpen(), ...new Set(results)], [false, '200 '])
+  const lines = await storedUpTo(proxy, '/end')
+  t.strictSame(
+    lines.map(line => [line.path, line.status, line.taskId, isSlowRequest(line)]),
+    [['/late', 200, 'one', true]],
+  )
   t.strictSame(proxy.warnings(), [])
 })
 

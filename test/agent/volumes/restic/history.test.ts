@@ -7,7 +7,7 @@ import {
   snapshotsOfData,
 } from '../../../../agent/volumes/restic/history.ts'
 import type { ResticSnapshot } from '../../../../agent/volumes/restic/snapshots.ts'
-import { retentionSettings } from '../../../../services/model/retention.ts'
+import { retentionSettings } from '../../../../services/backup/retention.ts'
 
 const HOUR = 3_600_000
 const untagged = (id: string, atMs: number): ResticSnapshot => ({

@@ -1,13 +1,16 @@
 // Clients on the outside host that use every application through every node, all the time. Requests
 // to an application that stores data write numbered records.
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Host } from '../../../lab/lab.ts'
-import { type App, hostNameOf } from '../plan.ts'
-import type { Period, Request } from './episode.ts'
+import { type App, containerPortOf, hostNameOf } from '../plan.ts'
+import type { Container, Period, Request } from './episode.ts'
 
 /** Each tick sends one request to every route and port, through the next node in turn. */
 const TICK_MS = 250
+const PROGRAM = join(import.meta.dirname, 'client-process.mjs')
+const CALL_TIMEOUT_MS = 60_000
 
 interface Response extends Period {
   readonly id: number
@@ -24,6 +27,40 @@ export interface ClientOptions {
 
 export function entrancesOf({ hasRoute, port }: App): readonly Request['via'][] {
   return (['route', 'port'] as const).filter(via => (via === 'route' ? hasRoute : port > 0))
+}
+
+export function readCall({ program }: App): object {
+  return program === 'web' ? { path: '/cgi-bin/records' } : { sql: 'select id from records' }
+}
+
+export function writeCall({ program }: App, record: number): object {
+  return program === 'web'
+    ? { method: 'POST', path: `/cgi-bin/records?${record}` }
+    : { sql: `insert into records values (${record}) returning 'stored'` }
+}
+
+export const recordsIn = (body: string): ReadonlySet<number> =>
+  new Set(body.split('\n').map(Number))
+
+/** Sends one request from a container's own network namespace, because a sealed copy has no ports. */
+export async function callInside(
+  app: App,
+  container: Container,
+  call: object,
+): Promise<Pick<Response, 'body' | 'error'>> {
+  const args = ['-n', '-t', String(container.process.pid), process.execPath, PROGRAM]
+  const child = spawn('nsenter', args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  try {
+    child.send({ id: 1, address: '127.0.0.1', port: containerPortOf(app), ...call })
+    const [response] = await once(child, 'message', {
+      signal: AbortSignal.timeout(CALL_TIMEOUT_MS),
+    })
+    return response as Response
+  } catch (error) {
+    return { body: '', error: String(error) }
+  } finally {
+    child.kill()
+  }
 }
 
 export class Clients {
@@ -43,8 +80,7 @@ export class Clients {
   constructor(options: ClientOptions) {
     this.#options = options
     const { outside } = options
-    const program = join(import.meta.dirname, 'client-process.mjs')
-    const [file = '', ...args] = outside.command([process.execPath, program])
+    const [file = '', ...args] = outside.command([process.execPath, PROGRAM])
     this.#child = spawn(file, args, {
       env: outside.env(),
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -64,11 +100,10 @@ export class Clients {
 
   /** Reads the records through the application. @returns undefined if no node serves it */
   async read(app: App): Promise<ReadonlySet<number> | undefined> {
-    const call =
-      app.program === 'web' ? { path: '/cgi-bin/records' } : { sql: 'select id from records' }
+    const call = readCall(app)
     for (const node of this.#options.nodes) {
       const { body, error } = await this.#send(app, node, app.port > 0 ? 'port' : 'route', call)
-      if (error === '') return new Set(body.split('\n').map(Number))
+      if (error === '') return recordsIn(body)
     }
     return undefined
   }
@@ -97,11 +132,7 @@ export class Clients {
 
   async #use(app: App, node: Host, via: Request['via']): Promise<void> {
     const record = ++this.#lastId
-    const write =
-      app.program === 'web'
-        ? { method: 'POST', path: `/cgi-bin/records?${record}` }
-        : { sql: `insert into records values (${record}) returning 'stored'` }
-    const call = app.storage === 'none' ? { path: '/' } : write
+    const call = app.storage === 'none' ? { path: '/' } : writeCall(app, record)
     const { fromMs, toMs, body, error } = await this.#send(app, node, via, call)
     this.requests.push({ app: app.id, node: node.name, via, fromMs, toMs, error })
     if (body === 'stored\n') this.recordsOf(app).set(record, toMs)

@@ -6,6 +6,7 @@ import Docker from 'dockerode'
 import type { Host } from '../../../lab/lab.ts'
 import { identify, isRunning } from '../../../lab/processes.ts'
 import { waitFor } from '../../../lab/wait.ts'
+import { COPY_SUFFIX } from '../plan.ts'
 import type { Container } from './episode.ts'
 
 const ENGINE_POLL_MS = 700
@@ -104,7 +105,8 @@ function containerOf(info: Docker.ContainerInspectInfo, node: string): Container
   return {
     name: info.Name.slice(1),
     hostname: info.Config.Hostname,
-    app: variable('APP'),
+    // A sealed copy has its source's variables.
+    app: variable('APP') + (info.Name.split('_')[0]?.endsWith(COPY_SUFFIX) ? COPY_SUFFIX : ''),
     node,
     process,
     addresses: [...new Set(local)].filter(address => !address.startsWith('127.')),

@@ -1,6 +1,6 @@
 // Data is kept: what an application stored can be read back, and it has no undeclared second
 // writer.
-import { type App, canScaleOut } from '../plan.ts'
+import { type App, canScaleOut, sharesData } from '../plan.ts'
 import { type Container, covers, type Episode, timeOf, type Violation } from './episode.ts'
 
 /** The sampling error of a container's lifetime. */
@@ -58,6 +58,7 @@ export function checkWriters(
     const { fromMs, toMs } = later.alive
     const earlier = containers
       .slice(0, at)
+      .filter(({ node }) => !sharesData(app) || node !== later.node)
       .find(({ alive }) => Math.min(alive.toMs, toMs, nowMs) - fromMs > OVERLAP_MS)
     if (!earlier || fromMs < episode.fromMs) return []
     const evidence = `${later.name} started on ${later.node} at ${timeOf(fromMs)}, while ${earlier.name} was running on ${earlier.node}`

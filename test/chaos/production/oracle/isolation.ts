@@ -2,7 +2,7 @@
 // compose file gives it a common network. The two stacks share none.
 import { run } from '../../../lab/run.ts'
 import { waitFor } from '../../../lab/wait.ts'
-import { type App, networksOf } from '../plan.ts'
+import { type App, isInCopy, networksOf } from '../plan.ts'
 import { isHealthy } from './containers.ts'
 import type { Container, Violation } from './episode.ts'
 
@@ -55,7 +55,8 @@ export async function checkIsolation(
 }
 
 export function shareNetwork(a: App, b: App): boolean {
-  return a.stack === b.stack && networksOf(a).some(name => networksOf(b).includes(name))
+  const isSameStack = a.stack === b.stack && isInCopy(a) === isInCopy(b)
+  return isSameStack && networksOf(a).some(name => networksOf(b).includes(name))
 }
 
 async function reachedFrom(

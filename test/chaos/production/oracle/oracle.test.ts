@@ -98,6 +98,12 @@ t.test('data is kept', async t => {
   t.strictSame(writers(DB, 115), ['second-writer'])
   t.strictSame(writers(DB, 110), [])
   t.strictSame(writers({ ...WEB, storage: 'relative' }, 115), [], 'declared replicas')
+  const uploads: App = { ...WEB, storage: 'volume', hasHealthCheck: true, hasRoute: true }
+  const onOneNode = (app: App) =>
+    checksOf(checkWriters(app, episode(), [container('h1', 0, 115), container('h1', 110)], 2e5))
+  t.strictSame(onOneNode(uploads), [], 'declared versions')
+  t.strictSame(onOneNode({ ...uploads, hasRoute: false }), ['second-writer'])
+  t.strictSame(writers(uploads, 115), ['second-writer'], 'on two copies')
 })
 
 t.test('healthy work is left alone', async t => {

@@ -15,7 +15,7 @@ t.test('a file that every node has is carried, unless it is a system file', asyn
   const found = Buffer.from(JSON.stringify({ '/srv/app.conf': 'file', '/etc/localtime': 'file' }))
   const backend = {
     clock: new SimClock(),
-    control: { listNodes: async () => ({ nodes }), getCluster: async () => ({}) },
+    control: { listNodes: async () => ({ nodes }) },
     engines: { call: async () => ({ status: 200, output: Readable.from([found]) }) },
     hostFiles: { read: async () => ({ data: Buffer.from('new'), mode: 0o644 }) },
   }
@@ -26,11 +26,4 @@ t.test('a file that every node has is carried, unless it is a system file', asyn
   })
   const { files, needs } = await bindsFor(backend as never, call as never, run, nodes)
   t.same([files.map(({ path }) => path), needs], [['/srv/app.conf'], []])
-
-  backend.control.getCluster = async () => ({ cluster: { logFormat: 4 } })
-  await t.rejects(
-    bindsFor(backend as never, call as never, run, nodes),
-    { message: /^bind mounts are not available until .* skein upgrade --finish$/ },
-    'a leader that records no host paths would not keep the container with its data',
-  )
 })

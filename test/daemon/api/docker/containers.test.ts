@@ -6,7 +6,7 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { NodeState, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { platformCheck } from '../../../../services/model/platform.ts'
+import { platformCheck } from '../../../../services/image/platform.ts'
 
 import { BODY, ID, image, rig, type FakeEngineResponse } from './engines.ts'
 

@@ -3,7 +3,7 @@
 import { text } from 'node:stream/consumers'
 import t from 'tap'
 import tar from 'tar-stream'
-import { repeatUploads } from '../../../../agent/containers/uploads.ts'
+import { repeatUploads } from '../../../../agent/standalone/uploads.ts'
 import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { redact } from '../../../../services/kinds/redact.ts'
 import { BODY, ID, image, rig } from './engines.ts'

@@ -23,7 +23,6 @@ import type { HostFiles } from '../../../../runtime/host-files.ts'
 import { MemoryLog } from '../../../../runtime/log.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { bench, type Bench } from '../../../manager/api/fixture.ts'
-import { PREVIOUS_FORMAT } from '../../../../proto/log-format.ts'
 import { clientDirectory } from '../../../lab/engine-build.ts'
 
 export interface Reply {
@@ -88,15 +87,17 @@ export async function dockerApi(
     readonly engines?: EngineCalls
     readonly hostFiles?: Partial<HostFiles>
     readonly isServed?: ControlDeps['isServed']
+    readonly addresses?: ControlDeps['addresses']
     /** The caller's limits, which the HTTPS API derives from its permissions. */
     readonly scope?: CallScope
     /** The server's clock. */
     readonly clock?: Clock
   } = {},
 ): Promise<DockerApi> {
-  const made = await bench(options.isServed && { isServed: options.isServed })
-  const { logFormat } = PREVIOUS_FORMAT
-  await made.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
+  const made = await bench({
+    ...(options.isServed && { isServed: options.isServed }),
+    ...(options.addresses && { addresses: options.addresses }),
+  })
   const self = { info: manager }
   const log = new MemoryLog()
   const registry = new Registry()

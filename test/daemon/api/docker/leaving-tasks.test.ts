@@ -7,7 +7,7 @@ import { RemovedTaskCache } from '../../../../daemon/api/docker/swarm/leaving-ta
 import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../../../proto/index.ts'
 import { SimClock } from '../../../../runtime/clock.ts'
-import { isTerminal, observedState } from '../../../../services/model/task.ts'
+import { isTerminal, observedState } from '../../../../services/task/task.ts'
 import { aTask } from '../../../manager/api/fixture.ts'
 
 const task = (id: string, state: TaskState): Task =>

@@ -73,7 +73,6 @@ t.test('returns a restart window of 0 if it was sent, without replacing any task
     await ask('POST', `/services/a/update?version=${Index}`, bodyOf(RestartPolicy))
     return (await shown()).Spec.TaskTemplate.RestartPolicy
   }
-  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
   await ask('POST', '/services/create', bodyOf({ ...policy, Window: 0 }))
   t.strictSame((await shown()).Spec.TaskTemplate.RestartPolicy, { ...policy, Window: 0 })
   const before = task()

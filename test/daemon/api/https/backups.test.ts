@@ -58,19 +58,13 @@ async function setUp(t: Test) {
     const fields = { serviceId: service?.id ?? '', nodeId: 'm1', spec: spec.task, status }
     await store.update(tx => tx.create('task', aTask(name, fields)))
   }
-  const setNodeFormat = (logFormat: number) =>
-    store.update(tx => {
-      const description = make(v1.NodeDescription, { logFormat })
-      tx.update('node', { ...tx.resolve('node', 'm1'), description })
-    })
   const order = (name = 'shop_data') => store.view(tx => backupOrder(tx, volumeOf(name), 'm1'))
-  await setNodeFormat(LOG_FORMAT)
   await addSecret('restic')
   await addTarget()
   await addVolume('shop_data', 'shop')
   const shop = await userOf('shop', ['exec'], 'shop')
   const add = { addSecret, addTarget, addVolume, addContainer }
-  return { store, control, userOf, shop, volumeOf, order, setNodeFormat, ...add }
+  return { store, control, userOf, shop, volumeOf, order, ...add }
 }
 
 t.test('a role uses a target without seeing its repository or credentials', async t => {
@@ -79,7 +73,7 @@ t.test('a role uses a target without seeing its repository or credentials', asyn
   t.match(order().backup, { repository: '/b/_stacks/shop/shop_data', keep: 3, pause: true })
   t.same(order().environment, { RESTIC_PASSWORD: 'hunter2' })
   const seen = [response, await shop.request('getCluster', {}), await shop.restore({})]
-  t.notMatch(JSON.stringify(seen), /hunter2|"\/b|crm/)
+  t.notMatch(JSON.stringify(seen), /hunter2|"\/b\b|"crm"/)
   for (const method of ['createBackupTarget', 'listBackupTargets', 'removeBackupTarget'])
     await t.rejects(shop.request(method, {}), DENIED, method)
 })

@@ -59,11 +59,11 @@ export const METHOD_ACCESS = byEntry({
   deploy: `
     Control.createService, Control.updateService, Control.removeService, Control.runJob
     Control.decideRollout, Control.pauseUpdate, Control.pinRevision
-    Control.locatePaths, Control.putBundle, Control.renewCertificate
+    Control.locatePaths, Control.planPromotion, Control.putBundle, Control.renewCertificate
     Control.deployStack, Control.rollBackStack, Control.pinStackRevision, Control.removeStack
     Control.restartService, Control.restartStack, Control.stopStack, Control.startStack
     Control.checkpointStack, Control.removeCheckpoint, Control.cancelRollback
-    Control.backupStack, Control.listStackBackups, Control.restoreStack
+    Control.backupStack, Control.listStackBackups, Control.restoreStack, Control.cloneStack
     Control.createContainer, Control.updateContainer, Control.removeContainer, Control.takePorts
     Control.connectContainer, Control.disconnectContainer
     Control.createNetwork, Control.addSubnets, Control.removeNetwork

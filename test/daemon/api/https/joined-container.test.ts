@@ -4,7 +4,7 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { engineBody } from '../../../../services/docker/containers/client-body.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { until } from '../../../support/cluster.ts'
 import { startTeams } from './teams.ts'
 

@@ -4,20 +4,20 @@
 import assert from 'node:assert'
 import { Registry } from 'prom-client'
 import t from 'tap'
-import { finishUpgrade } from '../../../../manager/nodes/role/finish-upgrade.ts'
+import { convertState } from '../../../../manager/upgrade/convert.ts'
 import {
   joinedServiceFilter,
   joinedTaskOn,
-} from '../../../../manager/workloads/scheduler/filters/joined-service.ts'
+} from '../../../../manager/scheduler/filters/joined-service.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, TaskState, v1 } from '../../../../proto/index.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { parseRoute } from '../../../../services/routes/syntax.ts'
 import { aTask } from '../../../manager/api/fixture.ts'
 import { type ServiceParts, startTeams } from './teams.ts'
-import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
+import { ClusterView } from '../../../../manager/scheduler/cluster-view.ts'
 import { rollouts } from '../../../../manager/workloads/rollout/loop.ts'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { systemClock } from '../../../../runtime/clock.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
 import { silentLog } from '../../../../runtime/log.ts'
@@ -87,15 +87,13 @@ t.test('a team that takes the name first does not become the auth service', asyn
   t.match(entry('blog.test'), { authOwnerId: OPEN, route: { closed: /sso/ } })
 })
 
-for (const [format, stack, name] of [
-  [5, 'sso', 'sso'],
-  [5, 'edge', 'sso'],
-  [6, 'sso', 'sso'],
-  [6, 'shop_a', 'shop_a_b'],
+for (const [stack, name] of [
+  ['sso', 'sso'],
+  ['edge', 'sso'],
+  ['shop_a', 'shop_a_b'],
 ] as const)
-  t.test(`the freed name ${name} of ${stack} in log format ${format}`, async t => {
-    const { admin, shop, entry, setFormat } = await startTeams(t)
-    await setFormat(format)
+  t.test(`the freed name ${name} of ${stack}`, async t => {
+    const { admin, shop, entry } = await startTeams(t)
     await admin.save(stack, name, routed('sso.test'))
     await admin.save('blog', 'blog_web', guardedBy(name))
     t.match(entry('blog.test')?.route?.closed, OPEN)
@@ -108,18 +106,14 @@ for (const [format, stack, name] of [
     t.match(entry('blog.test')?.route?.closed, OPEN, 'the owner can create the service again')
   })
 
-t.test('finishing the upgrade binds existing references, and changes no spec', async t => {
+t.test('converting format 5 binds existing references, and changes no spec', async t => {
   const { admin, shop, teamOf, entry, setFormat, store, service } = await startTeams(t)
-  await setFormat(5)
   await (await teamOf('shop_a')).save('shop_a', 'shop_a_b', routed('sso.test'))
   await admin.save('blog', 'blog_web', guardedBy('shop_a_b'))
   const before = service('blog_web')
-  t.same(before.referenceOwners, {}, 'the earlier release would drop the field')
-  const description = make(v1.NodeDescription, { logFormat: 6 })
-  await store.update(tx =>
-    tx.list('node').forEach(node => tx.update('node', { ...node, description })),
-  )
-  await finishUpgrade(store, 'm1')
+  await store.update(tx => tx.update('service', { ...before, referenceOwners: {} }))
+  await setFormat(5)
+  await convertState(store, 'm1', 0)
   t.equal(service('blog_web').meta?.specVersion, before.meta?.specVersion)
   t.match(entry('blog.test')?.route?.closed, OPEN)
   await admin.remove('shop_a_b')
@@ -128,11 +122,8 @@ t.test('finishing the upgrade binds existing references, and changes no spec', a
 })
 
 t.test('a team cannot keep a reference for whoever takes the name next', async t => {
-  const { admin, shop, entry, setFormat } = await startTeams(t)
+  const { admin, shop, entry } = await startTeams(t)
   await shop.save('shop', 'billing', routed('shop.test'))
-  await setFormat(5)
-  await t.rejects(shop.save('shop', 'shop_web', guardedBy('billing')), /upgrade --finish/)
-  await setFormat(6)
   await shop.save('shop', 'shop_web', guardedBy('billing'))
   await shop.remove('billing')
   await admin.save('billing', 'billing', routed('billing.test'))

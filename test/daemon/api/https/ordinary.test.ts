@@ -5,7 +5,7 @@ import t from 'tap'
 import { containerAccessOf } from '../../../../manager/access/container-access.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1 } from '../../../../proto/index.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { startTeams } from './teams.ts'
 
 const DENIED = { code: 'PermissionDenied', message: /"host" permission/ }
@@ -48,7 +48,7 @@ t.test('the time zone files can be mounted read-only', async t => {
 })
 
 t.test('a service can join a service of its stack that has no host access', async t => {
-  const { shop, admin, store, service, setFormat } = await startTeams(t)
+  const { shop, admin, store, service } = await startTeams(t)
   await admin.save('shop', 'shop_vpn', running({ capAdd: ['NET_ADMIN'] }))
   await admin.save('shop', 'shop_host', running({ networkMode: 'host' }))
   await admin.save('shop', 'shop_via', joining('shop_host'))
@@ -68,8 +68,6 @@ t.test('a service can join a service of its stack that has no host access', asyn
   const grant = () => admin.save('shop', 'shop_vpn', running({ networkMode: 'host' }))
   await t.rejects(grant(), /would extend to service shop_a/)
   await shop.remove('shop_a')
-  await setFormat(5)
-  await t.rejects(shop.save('shop', 'shop_a', joining('shop_vpn')), /upgrade --finish/)
   await t.resolves(grant())
 })
 

@@ -6,6 +6,7 @@ import { make } from '../../../../proto/codec.ts'
 import { NodeState, PortProtocol, PublishMode, TaskState, v1 } from '../../../../proto/index.ts'
 import { aSpec } from '../../../manager/api/fixture.ts'
 import { startTeams } from './teams.ts'
+import { convertOldShapes } from '../../../../manager/upgrade/shapes.ts'
 
 const RESERVED = { code: 'InvalidArgument', message: /is reserved for/ }
 const DENIED = { code: 'PermissionDenied' }
@@ -50,6 +51,7 @@ t.test("Skein's ports are reserved as the nodes have configured them", async t =
 
   const description = { apiAddress: '192.0.2.3:2400' }
   await store.update(tx => tx.create('node', make(v1.Node, { id: 'old', description })))
+  await convertOldShapes(store, 0)
   for (const port of [2400, 2443, 2378])
     await t.rejects(
       admin.call('createContainer', {

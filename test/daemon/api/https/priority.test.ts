@@ -1,7 +1,7 @@
 // Goal: a limited role cannot exceed the priority that its role allows.
 // Method: create and change services through each API with the token of such a role.
 import t from 'tap'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { aSpec } from '../../../manager/api/fixture.ts'
 import { startTeams } from './teams.ts'
 
@@ -48,11 +48,4 @@ t.test('the limit is 0 until the role raises it', async t => {
   const answer = await ask(`POST /services/shop_web/update?version=${version}`, { token, body })
   t.match(answer, { status: 200 })
   t.equal(service('shop_web').spec?.priority, 5, 'a client that lacks the field keeps it')
-})
-
-t.test('priorities require a finished upgrade', async t => {
-  const { admin, setFormat } = await startTeams(t)
-  await setFormat(5)
-  await t.rejects(admin.call('createService', { spec: specOf(1) }), { message: /priorities/ })
-  await admin.call('createService', { spec: specOf(0) })
 })

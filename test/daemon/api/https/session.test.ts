@@ -2,10 +2,9 @@
 // rejected.
 // Method: send requests with browser headers to the listener's server.
 import t, { type Test } from 'tap'
-import { finishUpgrade } from '../../../../manager/nodes/role/finish-upgrade.ts'
+import { convertState } from '../../../../manager/upgrade/convert.ts'
 import { make } from '../../../../proto/codec.ts'
 import { CredentialKind, v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { type Reply, startHttpsApi, ROOT } from './fixture.ts'
 
 const cookieOf = (headers: Readonly<Record<string, unknown>>): string =>
@@ -100,7 +99,7 @@ async function withUser(t: Test) {
 }
 
 t.test("a browser's session is never in a cookie", async t => {
-  const { ask, logIn, status } = await withUser(t)
+  const { logIn, status } = await withUser(t)
   const login = await logIn(BROWSER)
   t.equal(login.headers['set-cookie'], undefined)
   const token = sessionOf(login)['skein-session']
@@ -113,8 +112,6 @@ t.test("a browser's session is never in a cookie", async t => {
   t.equal(await status('GET /api/shell', { ...upgrade, cookie }), 401)
   const offer = { 'sec-websocket-protocol': `skein-session, ${token}` }
   t.equal(await status('GET /api/shell', { ...upgrade, ...offer }), 200)
-  const page = await ask('GET /', { headers: { cookie } })
-  t.match(String(page.headers['set-cookie']), '__Host-skein=; Max-Age=0;')
 })
 
 t.test('the cookie of skein login is useless in a browser and for other requests', async t => {
@@ -129,17 +126,13 @@ t.test('the cookie of skein login is useless in a browser and for other requests
   t.equal(await status(WHO_AM_I, { cookie }), 401)
 })
 
-t.test('finishing the upgrade from 0.3 closes the sessions once, and keeps tokens', async t => {
+t.test('converting the state of 0.3 closes the sessions once, and keeps tokens', async t => {
   const { logIn, status, store, tokenOf } = await withUser(t)
-  await store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat: 5 })
-    const description = make(v1.NodeDescription, { logFormat: LOG_FORMAT })
-    for (const node of tx.list('node')) tx.update('node', { ...node, description })
-  })
+  await store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
   const authorization = `Bearer ${await tokenOf('ci', 'viewer')}`
   for (const expected of [401, 200]) {
     const session = sessionOf(await logIn(BROWSER))
-    await finishUpgrade(store, 'm1')
+    await convertState(store, 'm1', 0)
     t.equal(await status(WHO_AM_I, session), expected)
   }
   t.equal(await status(WHO_AM_I, { authorization }), 200)

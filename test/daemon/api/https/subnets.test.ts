@@ -82,11 +82,9 @@ t.test('a role gets a quarter of a small pool', async t => {
 })
 
 t.test('impossible subnets and invalid policies are rejected for administrators', async t => {
-  const { admin, setPolicy, setFormat } = await aCluster(t)
+  const { admin, setPolicy } = await aCluster(t)
   const subnets = '127.0.0.0/24 0.0.0.0/8 169.0.0.0/8 224.0.0.0/24 255.255.255.0/24 ::/64 fe00::/7'
   for (const subnet of subnets.split(' '))
     await t.rejects(admin.call('createNetwork', network('a', subnet)), /are not routed/, subnet)
   await t.rejects(setPolicy({ allowed: ['10.0.0.0'] }), { code: 'InvalidArgument' })
-  await setFormat(5)
-  await t.rejects(setPolicy({ quota: 1 }), /upgrade --finish/)
 })

@@ -1,9 +1,9 @@
 // A cluster that reads Traefik labels, with an administrator and roles that are limited to a stack.
 import type { Test } from 'tap'
-import { resolveRoutes } from '../../../../manager/nodes/routes/entries.ts'
+import { resolveRoutes } from '../../../../manager/routes/entries.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type ServiceSpecInit, v1 } from '../../../../proto/index.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { aSpec } from '../../../manager/api/fixture.ts'
 import { startHttpsApi } from './fixture.ts'
 

@@ -3,7 +3,7 @@
 import { Registry } from 'prom-client'
 import { acmeCertificates } from '../../../../manager/certificates/acme/loop.ts'
 import type { InternetClient } from '../../../../manager/certificates/internet.ts'
-import { type LeaderLoop, loopDeps } from '../../../../manager/loops/loop.ts'
+import { type LeaderLoop, loopDeps } from '../../../../manager/controller/loop.ts'
 import type { OpenStream } from '../../../../manager/nodes/dispatcher/streams.ts'
 import { createMemoryStore } from '../../../../manager/state/store/memory-proposer.ts'
 import type { Store } from '../../../../manager/state/store/types.ts'

@@ -4,7 +4,7 @@
 // job with the real orchestrator and scheduler.
 import t from 'tap'
 import { DnsHookRunner } from '../../../../manager/certificates/acme/dns-hook.ts'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../../../proto/index.ts'
 import { sleep } from '../../../../runtime/clock.ts'

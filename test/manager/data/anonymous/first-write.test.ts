@@ -136,6 +136,30 @@ t.test('a first write after the successor has taken over survives', async t => {
   )
 })
 
+t.test('a write that a successor has hidden counts once that successor has crashed', async t => {
+  const c = await created(t)
+  for (const agent of c.w.agents.values())
+    agent.outcome = ({ id, storage }) =>
+      id === c.first.id || storage?.keepsVolumes ? TaskState.RUNNING : TaskState.STARTING
+  await c.restart()
+  const next = c.w.store.view(tx => tx.list('task').find(({ id }) => id !== c.first.id))
+  if (!next) throw new Error('expected a successor')
+  const setState = (state: TaskState): Promise<void> =>
+    c.w.store.update(tx => {
+      const task = tx.resolve('task', next.id)
+      tx.update('task', { ...task, status: make(v1.TaskStatus, { ...task.status, state }) })
+    })
+  const recorded = () =>
+    c.w.store.view(tx => tx.resolve('service', 'shop_db').keptVolumes?.slots[0]?.volumes)
+  await setState(TaskState.RUNNING)
+  for (const { id } of [next, c.first]) await c.write(id)
+  t.same(recorded(), { '/data': c.volumeOf(next) })
+  await setState(TaskState.FAILED)
+  await c.w.run(30 * SECOND)
+  t.same(recorded(), { '/data': c.volumeOf(c.first) })
+  t.equal(c.data(), `${c.first.nodeId} ${c.volumeOf(c.first)}`)
+})
+
 t.test('a report that a 0.4 leader stored is used', async t => {
   const c = await created(t)
   const status = make(v1.TaskStatus, { ...c.first.status, ...c.report })

@@ -2,7 +2,7 @@
 // loss is announced.
 // Method: run the leader's loops with in-memory agents, in virtual time.
 import t from 'tap'
-import { immovableReason } from '../../../../services/model/rebalance.ts'
+import { immovableReason } from '../../../../services/service/rebalance.ts'
 import {
   type ServiceSpecInit,
   TaskState,
@@ -10,13 +10,11 @@ import {
   NodeAvailability,
   UpdateFailureAction,
 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
 import { aDescription } from '../../fake-agent.ts'
 import { SECOND } from '../../world.ts'
 import { volumeCluster } from './volume-cluster.ts'
-import { requireRenewalSupport } from '../../../../services/compose/request/request.ts'
 
 /** Two such tasks do not fit on one node. */
 const resources = { reservations: { nanoCpus: 3e9 } }
@@ -92,11 +90,8 @@ t.test('the first deploy adopts the volume of a running task before it updates i
   await w.run(8 * SECOND)
   const [first, original] = [task(), data()]
   t.equal(first.storage, null, 'the task has stored nothing yet')
-  await w.store.update(tx => {
-    const node = tx.resolve('node', first.nodeId)
-    const description = node.description && { ...node.description, logFormat: LOG_FORMAT }
-    tx.update('node', { ...node, description })
-  })
+  const agent = w.agent(first.nodeId)
+  agent.reportsVolumes = false
   await deploy(db(2))
   await w.run(70 * SECOND)
   t.equal(task().id, first.id)
@@ -104,19 +99,10 @@ t.test('the first deploy adopts the volume of a running task before it updates i
     w.store.view(tx => tx.resolve('service', 'shop_db').updateStatus?.message),
     /to report/,
   )
-  const agent = w.agent(first.nodeId)
   agent.report(agent.tasks.get(first.id) ?? first, TaskState.RUNNING)
+  agent.reportsVolumes = true
   await w.run(8 * SECOND)
   t.same([task().spec?.container?.image, data()], ['db:2', original])
-})
-
-t.test('nothing is stored before the upgrade is finished', async t => {
-  const { w, deploy, task } = await volumeCluster(t)
-  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
-  const { services } = await deploy(db(1))
-  t.same([services?.[0]?.keptVolumes, task().storage], [null, null])
-  await t.rejects(deploy(db(1), { renewAnonymousVolumes: true }), /upgrade --finish/)
-  t.throws(() => requireRenewalSupport({ logFormat: 5 }), /upgrade --finish/)
 })
 
 t.test('a renewal that is rolled back keeps the volume, even after a forced update', async t => {

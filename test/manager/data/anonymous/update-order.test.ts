@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { type Task, TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'
-import { stopFirstCause } from '../../../../services/model/stop-cause.ts'
+import { stopFirstCause } from '../../../../services/task/stop-cause.ts'
 import { orderFields } from '../../../../services/spec/default-order.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'

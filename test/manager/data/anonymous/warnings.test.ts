@@ -24,7 +24,7 @@ t.test('a volume that is mounted by name is not left behind', async t => {
   t.same((await deploy(withVolume('db:1', volumeOf(task()), '/data'))).warnings, [])
 })
 
-t.test('a rename with --prune names the volume, its node and how to mount it', async t => {
+t.test('a rename with --prune names the volume, its node and how to get it back', async t => {
   const { deploy, task, volumeOf } = await volumeCluster(t)
   await deploy(db())
   const renamed = db('db:1', 'shop_postgres')
@@ -32,7 +32,7 @@ t.test('a rename with --prune names the volume, its node and how to mount it', a
   const { warnings } = await deploy(renamed, { prune: true, dryRun: true })
   t.match(warnings, [`${volumeOf(task())} (/data) on ${task().nodeId}`])
   t.match(warnings, [
-    /^service shop_db: .*constrain the service/,
+    /^service shop_db: .*rollback brings them back.*volume restore --set-aside/,
     /^service shop_postgres: .*empty/,
   ])
 })

@@ -7,10 +7,9 @@ import { withMoveAborted, withMoveCommitted } from '../../../../manager/data/vol
 import { commitRestore } from '../../../../manager/data/volumes/restore/end.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
-import { observedState } from '../../../../services/model/task.ts'
-import { aDescription, type FakeAgent } from '../../fake-agent.ts'
+import { observedState } from '../../../../services/task/task.ts'
+import type { FakeAgent } from '../../fake-agent.ts'
 import { SECOND } from '../../world.ts'
 import { aPathWorld, service } from '../paths/path-world.ts'
 
@@ -56,13 +55,12 @@ function equip(agent: FakeAgent, data: Map<string, string>): void {
   }
 }
 
-async function rig(t: Test, logFormat: number = LOG_FORMAT) {
+async function rig(t: Test) {
   const p = await aPathWorld(t)
   const { world } = p
   const data = new Map<string, string>()
   const equipNode = (): void => {
     equip(world.agent('n1'), data)
-    world.agent('n1').send({ description: { ...aDescription('n1'), logFormat } })
   }
   equipNode()
   return {
@@ -113,11 +111,9 @@ t.test('a running task is left alone, and its successor starts when the data is 
   const [first, token = '', dataId] = [r.running(), r.data.get('shop_data'), r.volume()?.dataId]
   r.data.clear()
   // The leader checks a node's data when the node returns.
-  const { details } = r.world.agent('n1')
   r.world.agent('n1').cut()
-  r.p.connect('n1')
-  r.world.agent('n1').details = details
   await r.world.run(SECOND)
+  r.p.connect('n1')
   r.equipNode()
   await r.world.run(SECOND)
   t.same([r.events(), r.running()], [['data-missing'], first])
@@ -157,28 +153,6 @@ t.test('a deleted path is created again once it is accepted or its service is re
   for (const lost of [r.data, r.p.disk]) lost.clear()
   await r.deploy(stack('/mnt/db'))
   t.ok(r.running())
-})
-
-t.test('finishing the upgrade marks existing data and restarts no task', async t => {
-  const r = await rig(t)
-  const setFormat = (logFormat: number) =>
-    r.world.store.update(tx => {
-      for (const cluster of tx.list('cluster')) tx.update('cluster', { ...cluster, logFormat })
-    })
-  await setFormat(LOG_FORMAT - 1)
-  await r.deploy(stack('data'))
-  const first = r.running()
-  t.same(r.volume()?.marks, [])
-  await t.rejects(r.accept('shop_data'), /upgrade --finish/)
-  await setFormat(LOG_FORMAT)
-  await r.world.run(SECOND)
-  t.same([r.volume()?.marks.length, r.running()], [1, first])
-})
-
-t.test('a node that runs 0.3 is not asked for marks', async t => {
-  const r = await rig(t, LOG_FORMAT - 1)
-  await r.deploy(stack('data'))
-  t.same(r.volume()?.marks, [])
 })
 
 t.test('a move drops the mark only if it is committed', async t => {
@@ -282,3 +256,15 @@ for (const mode of ['replicated', 'global'])
       t.ok(r.running())
     },
   )
+
+t.test('a new leader marks existing data and restarts no task', async t => {
+  const r = await rig(t)
+  const loop = r.world.loop('data-marks')
+  await loop.stop()
+  await r.deploy(stack('data'))
+  const first = r.running()
+  t.same(r.volume()?.marks, [])
+  loop.start()
+  await r.world.run(SECOND)
+  t.same([r.volume()?.marks.length, r.running()], [1, first])
+})

@@ -2,24 +2,21 @@
 // failed over. The user's directory is never removed, and never mounted again once it is outdated.
 // Method: run the leader's loops in virtual time, with three nodes that each have their own disk.
 import t from 'tap'
-import { rollBackStack } from '../../../../manager/api/stack/stack.ts'
+import { rollBackStack } from '../../../../manager/api/stack/deploy.ts'
 import { failoverVolume, setVolumeFailover } from '../../../../manager/api/volume/failover.ts'
 import { listVolumes, removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
 import { pathVolumeName } from '../../../../manager/workloads/stack/paths/known-locations.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, StackChange, v1 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { SECOND } from '../../world.ts'
 import { planOf, service } from './path-world.ts'
 import { aDirectoryWorld, DB, type DirectoryWorld, LOCAL, VOLUME } from './directory-world.ts'
 
 const POLICY = { afterMs: 0, maxAgeMs: 0 }
 const names = (p: DirectoryWorld) => p.world.store.view(tx => tx.list('volume').map(nameOf))
-const setFormat = (p: DirectoryWorld, logFormat: number) =>
-  p.world.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
 
 t.test('the directory is listed and backed up, and stays mounted', async t => {
   const p = await aDirectoryWorld(t)
@@ -38,17 +35,17 @@ t.test('the directory is listed and backed up, and stays mounted', async t => {
   t.same([p.having('/app/data/www'), names(p)], [['n2'], [VOLUME]])
 })
 
-t.test('an upgrade restarts nothing, and earlier revisions follow a move', async t => {
+t.test('adopting a directory restarts nothing, and earlier revisions follow a move', async t => {
   const p = await aDirectoryWorld(t, '')
-  await setFormat(p, 5)
+  const loop = p.world.loop('directories')
+  await loop.stop()
   const second = service('db', ['./data:/data'], 'environment: [A=b]')
   for (const text of [DB, second]) await p.deploy(text, { on: 'n2' })
   await p.settle()
   const versions = () => p.tasks('db').map(({ id, specVersion }) => [id, specVersion])
   const before = versions()
   t.same(names(p), [])
-  await t.rejects(p.backUp('/app/data'), /upgrade/)
-  await setFormat(p, LOG_FORMAT)
+  loop.start()
   await p.settle()
   t.equal((await p.deploy(second, { on: 'n2' })).revision, 0)
   t.same([names(p), versions()], [[VOLUME], before])
@@ -149,8 +146,6 @@ t.test('rejects what would leave a task without the current data', async t => {
   const p = await aDirectoryWorld(t)
   const byName = `${DB}${service('web', [`${VOLUME}:/d`])}volumes: { ${VOLUME}: { external: true } }`
   await t.rejects(p.deploy(byName), /is in the host path \/app\/data/)
-  await p.setNodeFormat('n1', 5)
-  await t.rejects(p.move('n1'), /upgrade the node/)
   await p.deploy(DB + service('scan', ['/app/data:/d:ro'], 'deploy: { mode: global }'), {
     directory: '/laptop',
   })

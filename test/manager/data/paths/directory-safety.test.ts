@@ -2,14 +2,14 @@
 // Method: run the leader's loops in virtual time, with `./data` deployed on one of three nodes.
 import t from 'tap'
 import { drainNode } from '../../../../manager/api/node/drain.ts'
-import { rollBackStack } from '../../../../manager/api/stack/stack.ts'
+import { rollBackStack } from '../../../../manager/api/stack/deploy.ts'
 import { acceptData } from '../../../../manager/api/volume/accept.ts'
 import { readSeed } from '../../../../manager/api/volume/seed.ts'
 import { removeVolume } from '../../../../manager/api/volume/volume.ts'
 import { beginChange, oldestVersion } from '../../../../manager/data/volumes/seed/versions.ts'
 import { rolledBack } from '../../../../manager/workloads/admission/revision.ts'
 import { planNodeDrain } from '../../../../manager/workloads/drain/plan.ts'
-import { historyOf } from '../../../../manager/workloads/revisions/history.ts'
+import { historyOf } from '../../../../manager/revisions/history.ts'
 import { rolledBackService } from '../../../../manager/workloads/rollout/restore.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
@@ -133,14 +133,6 @@ t.test('a bound directory cannot be seeded', async t => {
   const p = await aDirectoryWorld(t)
   const request = make(v1.ReadSeedRequest, { id: VOLUME, stepId: '1', list: {} })
   await t.rejects(p.during(readSeed(p.deps, request)), /is in the host path \/app\/data/)
-})
-
-t.test('a 0.3 node gets no global task that would mount the old directory', async t => {
-  const p = await aDirectoryWorld(t)
-  await p.move('n3')
-  await p.setNodeFormat('n2', 5)
-  await p.deploy(DB + service('scan', ['./data:/d:ro'], 'deploy: { mode: global }'))
-  t.match(p.where('scan')[1], /too old|require Skein 0.4/)
 })
 
 t.test('rollbacks follow a project that was moved to another directory', async t => {

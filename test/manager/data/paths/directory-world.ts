@@ -5,11 +5,10 @@ import { restoreVolume } from '../../../../manager/api/volume/backup/restore.ts'
 import { moveVolume } from '../../../../manager/api/volume/move.ts'
 import { make } from '../../../../proto/codec.ts'
 import { v1, type Volume, type VolumeBackup, type VolumeOrder } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import type { PathState } from '../../../../runtime/host-paths.ts'
-import { withUnboundMounts } from '../../../../services/model/bound-volume.ts'
+import { withUnboundMounts } from '../../../../services/data/bound-volume.ts'
 import { SECOND } from '../../world.ts'
-import { NODES, PathWorld, service } from './path-world.ts'
+import { PathWorld, service } from './path-world.ts'
 import { DataWorld } from '../volumes/data-world.ts'
 import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
@@ -23,7 +22,6 @@ export class DirectoryWorld extends PathWorld {
 
   override async start(): Promise<void> {
     await super.start()
-    for (const id of NODES) await this.setNodeFormat(id, LOG_FORMAT)
     const agents = [...this.world.agents.values()].map(agent => ({ agent, paths: agent.onStream }))
     this.disks = new DataWorld(this.world)
     for (const { agent, paths } of agents) {
@@ -35,13 +33,6 @@ export class DirectoryWorld extends PathWorld {
         return volumes?.(request)
       }
     }
-  }
-
-  setNodeFormat(id: string, logFormat: number): Promise<void> {
-    return this.world.store.update(tx => {
-      const { description, ...node } = tx.resolve('node', id)
-      tx.update('node', { ...node, description: description && { ...description, logFormat } })
-    })
   }
 
   volume(name: string = VOLUME): Volume {

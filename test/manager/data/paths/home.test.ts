@@ -1,14 +1,14 @@
 // Goal: a service that shares a directory with another one never leaves it for an empty one.
 // Method: locate the path for a task whose constraints exclude the directory's node.
 import t from 'tap'
-import { homeOf } from '../../../../manager/data/paths/home.ts'
+import { homeOfPath } from '../../../../manager/data/paths/home.ts'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
 import { withUser } from '../../../../manager/data/paths/record.ts'
 
 t.test('only a service that has never used the directory gets a separate copy', async t => {
   const home = (users: string[], formerUsers: string[] = []) =>
-    homeOf(
+    homeOfPath(
       [make(v1.PathCopy, { nodeId: 'n1', state: v1.PathCopy.State.CONTENT, users, formerUsers })],
       { path: '/srv/media', writes: true, mayCreate: true, isOptional: false },
       { user: 'web.2', isSpread: false, allows: id => id !== 'n1' },
@@ -23,8 +23,8 @@ t.test(
   async t => {
     const on = (nodeId: string, ...users: string[]) =>
       make(v1.PathCopy, { nodeId, state: v1.PathCopy.State.CONTENT, users })
-    const home = (copies: Parameters<typeof homeOf>[0]) =>
-      homeOf(
+    const home = (copies: Parameters<typeof homeOfPath>[0]) =>
+      homeOfPath(
         copies,
         { path: '/srv/db', writes: true, mayCreate: true, isOptional: false },
         { user: 'db.2', isSpread: false, allows: id => id !== 'n1' },

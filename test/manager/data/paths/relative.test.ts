@@ -10,7 +10,7 @@ import { SECOND } from '../../world.ts'
 import { aPathWorld, constrained, type PathWorld, planOf, service } from './path-world.ts'
 import { make } from '../../../../proto/codec.ts'
 import { deployRequest } from '../../../../services/compose/request/request.ts'
-import { deployStack } from '../../../../manager/api/stack/stack.ts'
+import { deployStack } from '../../../../manager/api/stack/deploy.ts'
 
 const DB = service('db', ['./data:/data'])
 

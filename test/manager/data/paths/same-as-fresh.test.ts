@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { aCluster, type SimulatedCluster } from '../../../histories/cluster.ts'
 import { describe, differences, snapshot } from '../../../histories/snapshot.ts'
 import { SECOND } from '../../world.ts'

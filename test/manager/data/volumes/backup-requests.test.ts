@@ -5,7 +5,7 @@ import t, { type Test } from 'tap'
 import { backupState } from '../../../../cli/backup/operation.ts'
 import { settingsUpdate } from '../../../../cli/backup/settings.ts'
 import { removePayload } from '../../../../manager/api/payload.ts'
-import { removeStack } from '../../../../manager/api/stack/stack.ts'
+import { removeStack } from '../../../../manager/api/stack/remove.ts'
 import { backupVolume, cancelVolumeBackup } from '../../../../manager/api/volume/backup/backup.ts'
 import { createBackupTarget } from '../../../../manager/api/volume/backup/targets.ts'
 import { removeUnused } from '../../../../manager/workloads/stack/lifecycle/leaving.ts'
@@ -38,7 +38,6 @@ async function setUp(t: Test) {
   const disks = new DataWorld(w)
   disks.write()
   await w.store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat: 5 })
     const annotations = { name: 'keys', labels: { [STACK_LABEL]: 'shop' } }
     const data = new TextEncoder().encode('RESTIC_PASSWORD=x')
     tx.create('secret', make(v1.Secret, { id: 'keys-id', spec: { annotations, data } }))
@@ -91,14 +90,16 @@ t.test('an extra backup leaves the schedule and its latest backup unchanged', as
 })
 
 t.test('a request changes only the settings that it specifies', async t => {
-  const { w, request, backup } = await setUp(t)
+  const { w, deps, completed, request, backup } = await setUp(t)
   await request({ repository: '/mnt/first' })
   t.has(backup(), { repository: '/mnt/first/db-data', everyMs: 0 })
   await request(SCHEDULE)
   await request({ keep: 5 })
   t.has(backup(), { ...SCHEDULE, repository: '/mnt/b/db-data', keep: 5 })
   await w.run(2 * SECOND)
-  await request({ repository: '/mnt/c', everyMs: 2 * MINUTE })
+  const { settings, update } = settingsUpdate({ repository: '/mnt/c', everyMs: 2 * MINUTE })
+  const replacing = { id: 'db-data', settings, update: { ...update, destination: '/mnt/b' } }
+  await completed(backupVolume(deps, replacing, caller))
   const moved = { repository: '/mnt/c/db-data', keep: 5, pause: true, secret: 'keys' }
   t.has(backup(), { ...moved, snapshot: '' }, 'the new destination has no backup yet')
 })

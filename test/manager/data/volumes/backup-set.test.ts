@@ -4,7 +4,7 @@
 import assert from 'node:assert'
 import t, { type Test } from 'tap'
 import { cancelVolumeBackup } from '../../../../manager/api/volume/backup/backup.ts'
-import { commandService } from '../../../../manager/api/volume/backup/command.ts'
+import { commandService } from '../../../../manager/data/volumes/backup/command.ts'
 import type { ControlDeps } from '../../../../manager/api/deps.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, v1, type Volume, type VolumeBackup } from '../../../../proto/index.ts'

@@ -2,7 +2,7 @@
 // Method: test the settings as pure functions, then run the leader's loops with in-memory agents in
 // virtual time.
 import t, { type Test } from 'tap'
-import { environmentOf } from '../../../../services/model/backup-repository.ts'
+import { environmentOf } from '../../../../services/backup/repository.ts'
 import {
   repositoryOf,
   resolveRepository,

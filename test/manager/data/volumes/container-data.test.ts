@@ -5,7 +5,7 @@ import { ABSENT } from '../../../../agent/executor/types.ts'
 import { volumeReport } from '../../../../agent/task/volume-report.ts'
 import { createContainer } from '../../../../manager/api/container/container.ts'
 import { moveVolume } from '../../../../manager/api/volume/move.ts'
-import { cancelMove } from '../../../../manager/data/volumes/move/request.ts'
+import { abortOperation } from '../../../../manager/data/operation/volume-record.ts'
 import { make } from '../../../../proto/codec.ts'
 import { TaskState, v1 } from '../../../../proto/index.ts'
 import { aTaskSpec, aWorld, SECOND } from '../../world.ts'
@@ -175,7 +175,8 @@ t.test('a container that was stopped for the check starts on its new node', asyn
 
 t.test('a move that is cancelled during the stop starts the original again', async t => {
   const { w, move, hooks, actions, task, container } = await aStoppingBox(t, '/tmp/x')
-  hooks.onStop = () => void w.store.update(tx => cancelMove(tx, tx.resolve('volume', 'db-data'), 0))
+  hooks.onStop = () =>
+    void w.store.update(tx => abortOperation(tx, tx.resolve('volume', 'db-data'), 0))
   t.equal(await move(), 'cancelled')
   t.same([task().id, actions], [container.taskId, ['stop', 'restart']])
 })

@@ -14,7 +14,7 @@ import {
 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { StatusError, grpcCode, toStatusError } from '../../../../runtime/errors.ts'
-import { isRunnable, observedState } from '../../../../services/model/task.ts'
+import { isRunnable, observedState } from '../../../../services/task/task.ts'
 import type { World } from '../../world.ts'
 
 const { Kind } = v1.VolumeLeftover
@@ -88,14 +88,16 @@ export class DataWorld {
     ours.onEnd(() => {
       isOver = true
     })
-    this.onStep(nodeId)
+    // A check of the data marks can arrive at any time, and is not a step of an operation.
+    const isStep = request.volume.kind !== 'check'
+    if (isStep) this.onStep(nodeId)
     const done = (act: () => void): void => {
       if (isOver) return
       try {
         const refusal = this.refusals.get(nodeId)
         if (refusal) throw refusal
         act()
-        this.onStep(nodeId)
+        if (isStep) this.onStep(nodeId)
         send({ end: true })
       } catch (thrown) {
         const error = toStatusError(thrown)

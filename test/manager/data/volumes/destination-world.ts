@@ -2,10 +2,8 @@
 import type { Test } from 'tap'
 import { settingsUpdate } from '../../../../cli/backup/settings.ts'
 import { backupVolume } from '../../../../manager/api/volume/backup/backup.ts'
-import { make } from '../../../../proto/codec.ts'
-import { type BackupUpdate, MountType, v1, type VolumeBackup } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
-import { requireDestination } from '../../../../services/model/backup-destinations.ts'
+import { type BackupUpdate, MountType, type VolumeBackup } from '../../../../proto/index.ts'
+import { requireDestination } from '../../../../services/backup/destinations.ts'
 import { caller } from '../../api/fixture.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
@@ -16,7 +14,7 @@ export const NEAR = { repository: 's3:near', everyMs: MINUTE, secret: BACKUP_SEC
 export const FAR = { repository: 's3:far', everyMs: 1_440 * MINUTE, secret: BACKUP_SECRET }
 
 /** @param services the volumes that each service mounts */
-export async function destinationWorld(t: Test, services = [['db-data']], logFormat = LOG_FORMAT) {
+export async function destinationWorld(t: Test, services = [['db-data']]) {
   const w = new World()
   await w.start(['n1', 'n2'])
   t.teardown(() => w.stop())
@@ -29,14 +27,6 @@ export async function destinationWorld(t: Test, services = [['db-data']], logFor
   const disks = new DataWorld(w)
   disks.write()
   await addBackupSecret(w.store)
-  await w.store.update(tx => {
-    tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT })
-    for (const node of tx.list('node'))
-      tx.update('node', {
-        ...node,
-        description: make(v1.NodeDescription, { ...node.description, logFormat }),
-      })
-  })
   const deps = {
     ...w.deps,
     nodeId: () => 'n1',
@@ -49,7 +39,7 @@ export async function destinationWorld(t: Test, services = [['db-data']], logFor
   const request = (
     specified: Partial<VolumeBackup>,
     id = 'db-data',
-    more: Partial<BackupUpdate> = { severalDestinations: true },
+    more: Partial<BackupUpdate> = {},
   ) => {
     const { settings, update } = settingsUpdate(specified)
     return completed(backupVolume(deps, { id, settings, update: { ...update, ...more } }, caller))

@@ -5,8 +5,6 @@ import t from 'tap'
 import type { Api } from '../../../../cli/connection.ts'
 import { volumeBackup } from '../../../../cli/volume/operations.ts'
 import { clusterMetricsText } from '../../../../daemon/api/monitoring/cluster-gauges.ts'
-import { cancelVolumeBackup } from '../../../../manager/api/volume/backup/backup.ts'
-import { destinationNames } from '../../../../services/model/backup-destinations.ts'
 import { destinationWorld, FAR, MINUTE, NEAR } from './destination-world.ts'
 
 t.test('a second schedule is added, and each runs at its own interval', async t => {
@@ -22,16 +20,6 @@ t.test('a second schedule is added, and each runs at its own interval', async t 
   t.strictSame([at(NEAR).snapshot, at(FAR).snapshot], ['snapshot-2', 'snapshot-1'])
   await w.run(2 * MINUTE)
   t.equal(at(FAR).snapshot, 'snapshot-2')
-})
-
-t.test('an earlier client replaces the schedule, with a warning', async t => {
-  const { request, volume } = await destinationWorld(t)
-  await request(NEAR)
-  const { warnings } = await request(FAR, 'db-data', {})
-  t.equal(warnings[0], 'volume db-data is no longer backed up to s3:near')
-  t.strictSame(destinationNames(volume()), ['s3:far'])
-  await request(NEAR)
-  await t.rejects(request(NEAR, 'db-data', {}), /upgrade the client/)
 })
 
 t.test('a failing destination is reported while the other continues', async t => {
@@ -66,17 +54,6 @@ t.test('stalled uploads of many volumes do not delay their frequent backups', as
     names.filter(name => at(NEAR, name).succeededAtMs > sinceMs && at(FAR, name).runId),
     names,
   )
-})
-
-t.test('a node of release 0.3 runs one backup of a volume at a time', async t => {
-  const { w, deps, disks, request, at } = await destinationWorld(t, undefined, 5)
-  disks.stalled.push('s3:far')
-  await request(FAR)
-  await request(NEAR)
-  t.equal(disks.backupOrders.length, 1)
-  await cancelVolumeBackup(deps, { id: 'db-data', destination: 's3:far' })
-  await w.run(1_000)
-  t.strictSame([at(FAR).cancelled, at(NEAR).snapshot], [true, 'snapshot-1'])
 })
 
 t.test('volumes form a set at each destination, in whichever order they were added', async t => {

@@ -5,7 +5,7 @@ import { createContainer, removeContainer } from '../../../../manager/api/contai
 import { make } from '../../../../proto/codec.ts'
 
 import { MountType, type StandaloneContainerSpec, TaskState, v1 } from '../../../../proto/index.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { aPathWorld, service } from '../paths/path-world.ts'
 import { HostLossAdvisor } from '../../../../manager/workloads/host-loss/advisor.ts'

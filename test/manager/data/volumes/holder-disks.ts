@@ -9,7 +9,7 @@ import type {
 } from '../../../../proto/index.ts'
 import type { Clock } from '../../../../runtime/clock.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import type { RetentionScope } from '../../../../services/model/retention.ts'
+import type { RetentionScope } from '../../../../services/backup/retention.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
 

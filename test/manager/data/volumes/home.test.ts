@@ -1,9 +1,9 @@
 // Goal: a task that mounts a volume with data runs on the node that has the data.
 // Method: test the rule on hand-built volumes, then test placement on hand-built clusters.
 import t from 'tap'
-import { ClusterView } from '../../../../manager/workloads/scheduler/cluster-view.ts'
-import { explain } from '../../../../manager/workloads/scheduler/explain.ts'
-import { placeOne } from '../../../../manager/workloads/scheduler/place.ts'
+import { ClusterView } from '../../../../manager/scheduler/cluster-view.ts'
+import { explain } from '../../../../manager/scheduler/explain.ts'
+import { placeOne } from '../../../../manager/scheduler/place.ts'
 import { createMemoryStore } from '../../../../manager/state/store/memory-proposer.ts'
 import { copiesAfter, homeOf, type VolumeConsumer } from '../../../../manager/data/volumes/home.ts'
 import { type InitOf, make } from '../../../../proto/codec.ts'

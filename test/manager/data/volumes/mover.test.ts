@@ -6,13 +6,13 @@ import t, { type Test } from 'tap'
 import { removeContainer } from '../../../../manager/api/container/container.ts'
 import { cancelVolumeMove, moveVolume } from '../../../../manager/api/volume/move.ts'
 import { withMoveAborted } from '../../../../manager/data/volumes/move/end.ts'
-import { SETTLING_RETRY_TIMEOUT_MS } from '../../../../manager/data/volumes/move/step.ts'
+import { STOPPED_RETRY_TIMEOUT_MS } from '../../../../manager/data/operation/step.ts'
 import { taskOf } from '../../../../manager/workloads/containers/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, type Task, TaskState, type Volume, v1 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
-import { isTerminal, observedState, stateName } from '../../../../services/model/task.ts'
+import { isTerminal, observedState, stateName } from '../../../../services/task/task.ts'
 import { aService, aTaskSpec, SECOND, World } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
 import { serveEngine } from './fake-engine.ts'
@@ -332,7 +332,7 @@ t.test('stopped tasks restart after a timeout if the destination node is unrespo
   await begin(w, other(from))
   await w.until(() => volumeOf(w).move?.phase === v1.VolumeMove.Phase.SETTLING, 5 * SECOND)
   disks.refusals.set(other(from), new StatusError('Unavailable', 'the connection broke'))
-  await w.until(() => w.running(serviceId).length === 1, SETTLING_RETRY_TIMEOUT_MS + 20 * SECOND)
+  await w.until(() => w.running(serviceId).length === 1, STOPPED_RETRY_TIMEOUT_MS + 20 * SECOND)
   disks.refusals.clear()
   await untilAtRest(w, disks)
   t.same(homesOf(w), [from])

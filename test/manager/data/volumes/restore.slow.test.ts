@@ -20,11 +20,11 @@ import { MountType, NodeState, TaskState, v1, type Volume } from '../../../../pr
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import type { Caller } from '../../../../proto/service.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { aService, aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { DataWorld } from './data-world.ts'
 import { dataIdOf } from '../../../../manager/data/volumes/identity.ts'
-import { beginFailover, planFailover } from '../../../../manager/workloads/failover/begin.ts'
+import { beginFailover, planFailover } from '../../../../manager/relocation/failover/begin.ts'
 
 const OLD = 50
 const SAVED = 1

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { settleVolume } from '../../../../manager/api/volume/volume.ts'
 import { addFound } from '../../../../manager/data/volumes/discovery.ts'
-import { INVENTORY_WAIT_MS } from '../../../../services/model/restored-copy.ts'
+import { INVENTORY_WAIT_MS } from '../../../../services/data/restored-copy.ts'
 import { aDirectoryWorld, VOLUME } from '../paths/directory-world.ts'
 import { aNode } from '../../world.ts'
 

@@ -98,3 +98,15 @@ t.test('a copy cannot be chosen while a database writes to another one', async t
   await t.rejects(control.settleVolume({ id, nodeId: 'm1' }, ROOT), /shop_db.1 is using the copy/)
   await t.resolves(control.settleVolume({ id, nodeId: 'n2' }, ROOT))
 })
+
+t.test('a one-off command on the volume does not let a second replica pass', async t => {
+  const { store, deploy, scale } = await setUp(t, ['m1'])
+  await deploy('placement: { preferences: [{ spread: node.labels.zone }] }')
+  await store.update(tx => {
+    const { task } = tx.resolve('service', 'shop_db').spec ?? {}
+    const spec = make(v1.ServiceSpec, { annotations: { name: 'run' }, replicatedJob: {} })
+    const job = make(v1.Service, { id: 'run', oneOff: { slot: 1 } })
+    tx.create('service', { ...job, spec: { ...spec, task: task ?? null } })
+  })
+  await t.rejects(scale(2), SETTLE)
+})

@@ -3,7 +3,7 @@
 // Method: make every message use up a time slice, and create a task on each node during each pause.
 import { Registry } from 'prom-client'
 import t from 'tap'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { Assigner } from '../../../../manager/nodes/dispatcher/assigner.ts'
 import { SessionRegistry } from '../../../../manager/nodes/dispatcher/session-registry.ts'
 import { DispatcherSession } from '../../../../manager/nodes/dispatcher/session.ts'

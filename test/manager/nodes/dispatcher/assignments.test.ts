@@ -346,3 +346,32 @@ t.test("a table includes each task's project and the service aliases", async t =
   ])
   t.match(table.services, [{ name: 'shop_web', aliases: ['web'], project: 'shop' }])
 })
+
+t.test('a table says that it is sealed, and which tasks have only internal networks', async t => {
+  const store = newStore()
+  const web = aService('web')
+  const back = aNetwork('back', { spec: { internal: true, sealed: true } })
+  await store.update(tx => {
+    tx.create('node', aNode('n1'))
+    for (const network of [back, aNetwork('front')]) tx.create('network', network)
+  })
+  const on = (id: string, ...names: string[]) => ({
+    id,
+    networks: names.map(name => ({ networkId: `network-${name}`, address: `10.0.0.${id}` })),
+  })
+  const tasks = [
+    aTask(web, on('1', 'back')),
+    aTask(web, on('2', 'back', 'front')),
+    aTask(web, { ...on('3', 'back'), localNetworks: [{ internal: false }] }),
+    aTask(web, {
+      ...on('4', 'back'),
+      status: { state: TaskState.RUNNING, container: { onDefaultBridge: true } },
+    }),
+  ]
+  const table = store.view(tx => networkTable(tx, back, { tasks, services: [] }))
+  t.equal(table.sealed, true)
+  t.strictSame(
+    table.endpoints.map(({ internal }) => internal),
+    [true, undefined, undefined, undefined],
+  )
+})

@@ -12,7 +12,6 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { aDescription } from '../../fake-agent.ts'
 import { aNode, aService, aTask, SECOND, World } from '../../world.ts'
@@ -88,7 +87,11 @@ t.test(
         { hello: { ...hello, protocol: 7 } },
         /FailedPrecondition: the agent uses protocol version 7, but this manager uses version 1/,
       ],
-      ['n1', { hello: { ...hello, takesPatches: false } }, /the agent is too old/],
+      [
+        'n1',
+        { hello: { ...hello, description: { skeinVersion: '0.5.0' } } },
+        /FailedPrecondition: this node runs Skein 0\.5\.0, but this cluster requires 0\.6\.0/,
+      ],
       ['gone', { hello }, /NotFound: node gone is not in the cluster/],
     ]
     for (const [node, message, error] of cases) {
@@ -328,48 +331,14 @@ t.test('matches streams by ID and node, within a limit', async t => {
   await caught
 })
 
-t.test('listening ports are stored only in a log format that supports them', async t => {
+t.test('a session ends once its agent reports a release before the previous one', async t => {
   const w = await world(t, ['n1'])
-  const task = aTask(aService('web'), { serviceId: '', containerWorkloadId: 'c1' })
-  await w.store.update(tx => {
-    tx.create(
-      'container',
-      make(v1.StandaloneContainer, {
-        id: 'c1',
-        taskId: task.id,
-        spec: { annotations: { name: 'web' } },
-      }),
-    )
-    tx.create('task', task)
-  })
-  await w.run(SECOND)
-  const storedWith = async (logFormat: number) => {
-    await w.store.update(tx => {
-      const cluster = tx.cluster()
-      if (cluster) tx.update('cluster', { ...cluster, logFormat })
-    })
-    const container = { state: 'restarting', crashLoop: { restarts: 3 }, listeners: {} }
-    const status = { state: TaskState.RUNNING, observedAtMs: w.clock.now(), container }
-    w.agent('n1').send({
-      report: { sequence: 100 + logFormat, tasks: [{ taskId: task.id, status }] },
-    })
+  const report = async (skeinVersion: string): Promise<readonly string[]> => {
+    w.agent('n1').send({ description: { ...aDescription('n1'), skeinVersion } })
     await w.run(SECOND)
-    return w.store.view(tx => tx.get('task', task.id)?.status?.container)
+    return w.dispatcher.connected()
   }
-  t.match(await storedWith(LOG_FORMAT - 1), { crashLoop: { restarts: 3 }, listeners: null })
-  t.ok((await storedWith(LOG_FORMAT))?.listeners)
+  t.same(await report('0.6.0'), ['n1'])
+  t.same(await report('0.5.0'), [])
+  t.match(w.agent('n1').ended, 'this node runs Skein 0.5.0')
 })
-
-t.test(
-  'a node before the previous release keeps its session, but gets no volume order',
-  async t => {
-    const w = await world(t, ['n1'])
-    w.agent('n1').send({ description: { ...aDescription('n1'), logFormat: 4 } })
-    await w.run(SECOND)
-    t.same(w.dispatcher.connected(), ['n1'])
-    await t.rejects(w.dispatcher.openStream('n1', make(v1.StreamRequest, { volume: {} })), {
-      code: 'FailedPrecondition',
-      message: 'node n1 runs a release before 0.3.0; upgrade it',
-    })
-  },
-)

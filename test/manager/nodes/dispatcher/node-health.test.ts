@@ -10,7 +10,7 @@ import {
   type HealthConfig,
 } from '../../../../manager/nodes/dispatcher/node-health.ts'
 import { NodeState } from '../../../../proto/index.ts'
-import { FENCED_AFTER_MS } from '../../../../services/model/fencing.ts'
+import { FENCED_AFTER_MS } from '../../../../services/data/fencing.ts'
 import { aNode } from '../../world.ts'
 
 const config: HealthConfig = {

@@ -63,7 +63,7 @@ t.test('a node that has not read its host yet keeps its name, address and key', 
   const { w, connect } = await setUp(t)
   const ofHost = {
     hostname: 'db1',
-    skeinVersion: '0.4.0',
+    skeinVersion: '0.6.0',
     dataPathAddress: '10.1.1.1',
     wireguardPublicKey: 'key',
   }

@@ -4,7 +4,7 @@
 import t, { type Test } from 'tap'
 import { settleVolume } from '../../../../manager/api/volume/volume.ts'
 import { addFound } from '../../../../manager/data/volumes/discovery.ts'
-import { readRestorable, restoredState } from '../../../../manager/data/cluster-restore/state.ts'
+import { readRestorable, restoredState } from '../../../../manager/cluster-backup/restore/state.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../manager/state/store/snapshot.ts'
 import { make } from '../../../../proto/codec.ts'
 import {
@@ -15,7 +15,7 @@ import {
   v1,
   type VolumeLeftover,
 } from '../../../../proto/index.ts'
-import { INVENTORY_WAIT_MS } from '../../../../services/model/restored-copy.ts'
+import { INVENTORY_WAIT_MS } from '../../../../services/data/restored-copy.ts'
 import { copyConflictFinding } from '../../../../services/status/backups.ts'
 import { nodeFindings } from '../../../../services/status/nodes.ts'
 import { aDirectoryWorld, VOLUME } from '../../data/paths/directory-world.ts'
@@ -58,8 +58,8 @@ async function restored(
   const node = (id: string) => w.store.view(tx => tx.resolve('node', id))
   const release = (id: string) =>
     w.store.update(tx => tx.update('node', { ...node(id), spec: aNode(id).spec }))
-  const connect = async (id: string, work?: NodeWorkInit) => {
-    w.agent(id).connect(work ? { reportsWork: true, work } : {})
+  const connect = async (id: string, work: NodeWorkInit) => {
+    w.agent(id).connect({ work })
     await w.run(5 * SECOND)
     return node(id).status?.state === NodeState.NODE_READY
   }
@@ -71,7 +71,7 @@ async function restored(
   return { p, w, atMs, node, release, connect, held }
 }
 
-for (const work of [NEWER, { endpoints: { newer: 'n9' } }, undefined])
+for (const work of [NEWER, { endpoints: { newer: 'n9' } }])
   t.test(`a node that reports ${JSON.stringify(work)} is held until it is released`, async t => {
     const { w, release, connect, held } = await restored(t)
     const attempt = async () => [

@@ -4,7 +4,7 @@
 import t from 'tap'
 import { Dispatcher } from '../../../../manager/nodes/dispatcher/dispatcher.ts'
 import { servingSinceMs } from '../../../../manager/nodes/dispatcher/node-health.ts'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { sleep } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { make } from '../../../../proto/codec.ts'

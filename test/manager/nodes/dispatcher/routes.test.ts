@@ -4,7 +4,7 @@
 import t, { type Test } from 'tap'
 import { RoutePieces } from '../../../../agent/proxy/pieces.ts'
 import { applyRoutes } from '../../../../agent/proxy/table.ts'
-import { clusterProbe } from '../../../../manager/nodes/cluster-probe.ts'
+import { clusterProbe } from '../../../../manager/routes/cluster-probe.ts'
 import type { Dispatcher } from '../../../../manager/nodes/dispatcher/dispatcher.ts'
 import { type InitOf, codec, make } from '../../../../proto/codec.ts'
 import {

@@ -2,7 +2,7 @@
 // still detects a node that has failed.
 // Method: run a dispatcher with in-memory agents in virtual time, and delay its writes or timers.
 import t, { type Test } from 'tap'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { Dispatcher } from '../../../../manager/nodes/dispatcher/dispatcher.ts'
 import { MemoryProposer } from '../../../../manager/state/store/memory-proposer.ts'
 import { type InitOf, make } from '../../../../proto/codec.ts'

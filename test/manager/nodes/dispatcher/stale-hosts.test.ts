@@ -15,8 +15,8 @@ import {
 import { make } from '../../../../proto/codec.ts'
 import { caller } from '../../api/fixture.ts'
 import { aCluster } from '../../workloads/rollout/cluster.ts'
-import { shutdownDelayText } from '../../../../services/model/task-shutdown.ts'
-import { isDesired, isServing } from '../../../../services/model/task.ts'
+import { shutdownDelayText } from '../../../../services/task/shutdown.ts'
+import { isDesired, isServing } from '../../../../services/task/task.ts'
 import { tablesAt } from '../../fake-agent.ts'
 import { aNode, aService, aTaskSpec, aWorld, SECOND, type SpecInit } from '../../world.ts'
 

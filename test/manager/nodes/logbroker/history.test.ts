@@ -1,5 +1,5 @@
 // Goal: a request for history returns the lines of current and removed tasks once and in time
-// order, from nodes of both releases, and then follows.
+// order, and then follows.
 // Method: connect the Logs handlers to real log servers with real archives and in-memory engines.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Registry } from 'prom-client'
@@ -11,7 +11,6 @@ import { OutletQueue } from '../../../../daemon/api/docker/swarm/outlet-queue.ts
 import { logsHandlers } from '../../../../manager/nodes/logbroker/logs.ts'
 import { make } from '../../../../proto/codec.ts'
 import * as P from '../../../../proto/index.ts'
-import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { systemClock as clock } from '../../../../runtime/clock.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
@@ -22,10 +21,10 @@ import { aNode, aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 
 const { v1 } = P
 
-/** Nodes w1 and w2 run the given release, and node `old` has no archive. */
-async function setup(t: Test, skeinVersion = '0.5.0') {
+/** Only nodes w1 and w2 have archived lines. */
+async function setup(t: Test) {
   const { store, control } = await bench()
-  const archives = { w1: archiveFor(t), w2: archiveFor(t) }
+  const archives = { w1: archiveFor(t), w2: archiveFor(t), w0: archiveFor(t) }
   const containers = new Map<string, ArchivedLine[]>()
   const logs: Executor['logs'] = async function* ({ id }, { sinceMs, untilMs, tail }) {
     const lines = containers.get(id)?.filter(({ timeMs }) => timeMs >= sinceMs)
@@ -37,12 +36,7 @@ async function setup(t: Test, skeinVersion = '0.5.0') {
   const openStream = async (nodeId: string, request: P.StreamRequest) => {
     const [near, far] = duplexPair<P.StreamFrame, P.StreamFrame>()
     const logArchive = archives[nodeId as 'w1']?.archive
-    const query = {
-      ...(request as { logs: P.LogsQuery }).logs,
-      ...(logArchive ? {} : { grep: '', history: false }),
-    }
-    if (skeinVersion === '0.4.0')
-      query.removed = query.removed.map(each => ({ ...each, cutoffs: [] }))
+    const query = (request as { logs: P.LogsQuery }).logs
     const task = (id: string) => store.view(tx => tx.get('task', id))
     const deps = {
       clock,
@@ -56,14 +50,10 @@ async function setup(t: Test, skeinVersion = '0.5.0') {
     return near
   }
   const addNode = (id: string, state: P.NodeState = P.NodeState.NODE_READY) => {
-    const description = make(v1.NodeDescription, {
-      hostname: id,
-      skeinVersion,
-      logFormat: id === 'old' ? 5 : LOG_FORMAT,
-    })
+    const description = make(v1.NodeDescription, { hostname: id })
     return store.update(tx => tx.create('node', { ...aNode(id, { state }), description }))
   }
-  for (const id of ['w1', 'w2', 'old']) await addNode(id)
+  for (const id of ['w1', 'w2', 'w0']) await addNode(id)
   const annotations = { name: 'web', labels: { 'com.docker.stack.namespace': 'shop' } }
   await control.createService({ spec: aSpec('web', { annotations }) }, caller)
   const serviceId = store.view(tx => tx.resolve('service', 'web').id)
@@ -92,7 +82,7 @@ async function setup(t: Test, skeinVersion = '0.5.0') {
     return { seen, ended: collect() }
   }
   const read = async (request: P.LogsRequestInit) => open(request).ended
-  return { ...archives, serviceId, containers, addNode, addTask, open, read }
+  return { ...archives, containers, addNode, addTask, open, read }
 }
 
 t.test('merges running and removed tasks of all nodes, without repeating a line', async t => {
@@ -101,8 +91,8 @@ t.test('merges running and removed tasks of all nodes, without repeating a line'
     Array.from({ length: 600 }, (_, at) => aLine(5 * at + first, `line ${5 * at + first}`))
   await addTask('t0', 'w1', lines(0))
   await w1.keep(aLabel('t0', 'web', 'shop'), lines(0))
-  await addTask('t1', 'old', lines(1))
-  await addTask('t2', 'old', lines(2))
+  await addTask('t1', 'w0', lines(1))
+  await addTask('t2', 'w0', lines(2))
   await w1.keep(aLabel('t3', 'web', 'shop'), lines(3))
   await w2.keep(aLabel('t4', 'web', 'shop'), lines(4))
   await w2.keep(aLabel('t5', 'web', 'bank'), [aLine(1, 'an earlier service of another stack')])
@@ -153,7 +143,7 @@ t.test('reports unreadable logs, nodes that are down, and the oldest line', asyn
 t.test('follows after the history, and filters both', async t => {
   const { w2, containers, addTask, open } = await setup(t)
   await addTask('t1', 'w1', [aLine(1, 'hit 1'), aLine(4, 'hit 4'), aLine(5, 'miss')])
-  await addTask('t2', 'old', [aLine(0, 'hit 0'), aLine(2, 'hit 2'), aLine(6, 'miss')])
+  await addTask('t2', 'w0', [aLine(0, 'hit 0'), aLine(2, 'hit 2'), aLine(6, 'miss')])
   await w2.keep(aLabel('t3', 'web', 'shop'), [aLine(3, 'hit 3')])
   const { seen } = open({ stacks: ['shop'], query: { follow: true, grep: 'hit', tail: 1 } })
   const untilLines = async (count: number): Promise<void> => {
@@ -205,18 +195,4 @@ t.test('skips the purged lines of a container that still exists', async t => {
   await addTask('t1', 'w1', [aLine(1, 'secret'), aLine(3_590_000, 'later')])
   w1.archive.purge({ purges: [{ owner: 'web', atMs: 0 }], nowMs: 1_800_000 })
   t.strictSame((await read({ targets: ['web'] })).lines, ['later'])
-})
-
-t.test('a node that ignores cutoffs serves only the archives of existing services', async t => {
-  const { w1, serviceId, read } = await setup(t, '0.4.0')
-  const label = aLabel('t1', 'web', 'shop')
-  await w1.keep(label, [aLine(20, 'earlier stack')])
-  await w1.keep({ ...label, id: 't2', source: { ...label.source, id: serviceId } }, [
-    aLine(30, 'own'),
-  ])
-  const grant = { owners: ['shop'], cutoffs: [{ owner: 'shop', atMs: START_MS + 10 }] }
-  for (const request of [{ targets: ['web'] }, { stacks: ['shop'] }])
-    t.strictSame((await read({ ...request, grant })).lines, ['own'])
-  await t.rejects(read({ grant: { ...grant, names: ['web.1'] } }), /are upgraded: w1, w2/)
-  t.strictSame((await read({ stacks: ['shop'] })).lines, ['earlier stack', 'own'])
 })

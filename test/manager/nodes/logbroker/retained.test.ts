@@ -13,7 +13,7 @@ import {
 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { cutoffMs } from '../../../../services/logs/cutoffs.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { aSpec, aTask, bench, caller } from '../../api/fixture.ts'
 import { aDescription } from '../../fake-agent.ts'
 import { aWorld } from '../../world.ts'
@@ -22,7 +22,7 @@ t.test('a node that was down receives a purge when it returns', async t => {
   const w = await aWorld(t, ['n1', 'n2'])
   const control = controlHandlers({ ...w.deps, nodeId: () => 'n1' })
   const purge = async (name: string) => control.purgeLogs({ name }, caller)
-  const connect = async (skeinVersion: string): Promise<string[]> => {
+  const connect = async (): Promise<string[]> => {
     const [agent, leader] = duplexPair<ManagerMessage, AgentMessage>()
     const received: string[] = []
     agent.onMessage(each => {
@@ -30,7 +30,7 @@ t.test('a node that was down receives a purge when it returns', async t => {
         received.push(each.logPurges.purges.map(({ owner }) => owner).join())
     })
     w.dispatcher.session({ nodeId: 'n2', address: '10.1.1.1:99' }, leader)
-    const description = { ...aDescription('n2'), skeinVersion }
+    const description = aDescription('n2')
     agent.send(make(v1.AgentMessage, { hello: { description, protocol: 1, takesPatches: true } }))
     await w.run(500)
     return received
@@ -38,14 +38,12 @@ t.test('a node that was down receives a purge when it returns', async t => {
   w.agent('n2').cut()
   await w.run(60_000)
   t.match((await purge('Shop')).warnings, [/does not exist/, /when they reconnect: n2$/])
-  const received = await connect('0.5.0')
+  const received = await connect()
   await purge('blog')
   await w.run(50)
   t.same(received, ['shop', 'shop,blog'])
   t.same((await control.getCluster({}, caller)).cluster?.logPurges, [])
   await t.rejects(purge('*'), { code: 'InvalidArgument' })
-  await connect('0.4.0')
-  await t.rejects(purge('shop'), /until these nodes are upgraded: n2/)
 })
 
 t.test("a role reads a name's current logs, and those that it could always read", async t => {

@@ -5,13 +5,12 @@ import t from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
-import { requireFeature } from '../../../../manager/state/store/log-format.ts'
 import { aNode, bench, caller } from '../../api/fixture.ts'
 
 const runs = (skeinVersion: string, logFormat: number) =>
   make(v1.NodeDescription, { skeinVersion, logFormat })
 
-t.test('features wait until all managers have the release and the upgrade is finished', async t => {
+t.test('the format is raised only once all managers have the release', async t => {
   const { control, store } = await bench()
   await store.update(tx => {
     const m1 = tx.get('node', 'm1')
@@ -19,11 +18,6 @@ t.test('features wait until all managers have the release and the upgrade is fin
     const m2 = aNode('m2', { manager: true })
     tx.create('node', { ...m2, description: { ...runs('1.9.0', 0), hostname: 'h2' } })
     tx.create('node', { ...aNode('w1'), description: runs('1.9.0', 0) })
-  })
-  const feature = () => store.view(tx => requireFeature(tx, 'bundles'))
-  t.throws(feature, {
-    code: 'FailedPrecondition',
-    message: /^large project files are .*skein upgrade --finish$/,
   })
   await t.rejects(control.finishUpgrade({}, caller), {
     code: 'FailedPrecondition',
@@ -35,7 +29,6 @@ t.test('features wait until all managers have the release and the upgrade is fin
   })
   t.same(await control.finishUpgrade({}, caller), { before: 0, logFormat: LOG_FORMAT })
   t.same(await control.finishUpgrade({}, caller), { before: LOG_FORMAT, logFormat: LOG_FORMAT })
-  t.doesNotThrow(feature)
   t.equal(
     store.view(tx => tx.cluster().logRelease),
     '2.0.0',

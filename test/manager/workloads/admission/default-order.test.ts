@@ -16,6 +16,7 @@ import { routed, routedCluster } from './routed-cluster.ts'
 const [START, STOP] = ['start-first start-first', 'stop-first stop-first']
 const SITE = routed('shop.example.com:80')
 const LABELS = { 'skein.route': 'a.example.com:80' }
+const STARTS_FIRST = { update_config: { order: 'start-first' } }
 const updating = (config: object) => ({ ...SITE, deploy: { update_config: config } })
 
 async function cluster(t: Test) {
@@ -45,6 +46,12 @@ for (const [name, web, expected] of [
   ['an explicit monitor', updating({ monitor: '5s' }), START],
   ['explicit stop-first', updating({ order: 'stop-first' }), STOP],
   ['no route', {}, STOP],
+  ['explicit start-first', { deploy: STARTS_FIRST }, START],
+  [
+    'an explicit rollback order',
+    { deploy: { ...STARTS_FIRST, rollback_config: { order: 'stop-first' } } },
+    'start-first stop-first',
+  ],
   ['writable data', { ...SITE, volumes: ['/srv/a:/a'] }, STOP],
   ['a device', { ...SITE, devices: ['/dev/ttyUSB0'] }, STOP],
 ] as const)
@@ -62,7 +69,30 @@ for (const [name, web, expected] of [
     }
     t.strictSame(own.stored(), first)
     t.strictSame(other.stored().spec?.update, first.spec?.update)
+    t.equal(other.orders(), expected)
   })
+
+t.test('a stored rollback order follows the update only with the next change', async t => {
+  const { deploy, store, stored, orders } = await cluster(t)
+  await deploy({ web: { deploy: STARTS_FIRST } })
+  const { spec } = stored()
+  const released = spec && { ...spec, rollback: defaultUpdate() }
+  await store.update(tx => tx.update('service', { ...stored(), spec: released }))
+  const before = stored()
+  await deploy({ web: { deploy: STARTS_FIRST } })
+  t.strictSame(stored(), before)
+  await deploy({ web: { deploy: STARTS_FIRST, image: 'web:2' } })
+  t.equal(orders(), START)
+})
+
+t.test('a Docker client does not see a rollback order that it has not sent', async t => {
+  const { control, orders, stored } = await cluster(t)
+  const TaskTemplate = { ContainerSpec: { Image: 'web:1' } }
+  const body = { Name: 'a', TaskTemplate, UpdateConfig: { Order: 'start-first' } }
+  await control.createService({ spec: readServiceSpec(body, null) }, caller)
+  t.equal(orders('a'), START)
+  t.notOk('RollbackConfig' in (withoutOmitted(stored('a'), ['RollbackConfig'])['Spec'] as Json))
+})
 
 t.test('a service from 0.4 keeps its order, and a plan that replaces tasks says so', async t => {
   const { deploy, store, stored, orders, files, skein } = await cluster(t)
@@ -74,7 +104,7 @@ t.test('a service from 0.4 keeps its order, and a plan that replaces tasks says 
   await deploy({ web: SITE })
   t.strictSame(stored(), before)
   files.set('/f.yml', String(files.get('/f.yml')).replace('web:1', 'web:2'))
-  t.match((await skein('deploy', '-d', '/f.yml')).stdout, /order: start-first/)
+  t.match((await skein('deploy', '-d', '--verbose', '/f.yml')).stdout, /order: start-first/)
   t.equal(orders(), STOP)
 })
 

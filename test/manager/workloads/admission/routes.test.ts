@@ -2,7 +2,7 @@
 // way they reach the cluster.
 // Method: run the CLI against the control API with an in-memory store and no control loops.
 import t from 'tap'
-import { buildRouteTable } from '../../../../manager/nodes/routes/table.ts'
+import { buildRouteTable } from '../../../../manager/routes/table.ts'
 import { caller } from '../../api/fixture.ts'
 import { routed, routedCluster } from './routed-cluster.ts'
 
@@ -133,22 +133,12 @@ t.test('a forward auth service needs a route', async t => {
   t.equal(await deploy({ web, auth: routed('auth.example') }), '')
 })
 
-t.test('the options of log format 6 require a finished upgrade', async t => {
-  const { create, update, errorOf, store } = await routedCluster(t)
-  const setFormat = (logFormat: number) =>
-    store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat }))
+t.test('stores backend TLS from labels, and PROXY protocol sources', async t => {
+  const { create, errorOf, store } = await routedCluster(t)
   const stored = () => store.view(tx => tx.resolve('service', 'a').spec?.routes[0])
   const addSource = 'proxy update --proxy-protocol-add 192.0.2.1'
-  await setFormat(5)
-  for (const option of ['backend_tls', 'cors_origin=*'])
-    t.match(await create('a', `--route x.example,${option}`), /upgrade --finish/)
-  t.match(await errorOf(addSource), /upgrade --finish/)
   t.equal(await errorOf('proxy update --read-labels'), '')
   t.equal(await create('a', '-e VIRTUAL_HOST=x.example -e VIRTUAL_PROTO=https'), '')
-  t.match(stored(), { backendTls: false, closed: /upgrade --finish/ })
-
-  await setFormat(6)
-  t.equal(await update('a', '--replicas 2'), '')
   t.has(stored(), { backendTls: true, closed: '' })
   t.equal(await errorOf(addSource), '')
   t.strictSame(

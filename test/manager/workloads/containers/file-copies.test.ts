@@ -8,7 +8,7 @@ import { make } from '../../../../proto/codec.ts'
 import { type StreamFrame, v1 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
 import { systemHostPaths } from '../../../../runtime/host-paths.ts'
-import { pathsRequest } from '../../../../services/model/paths-request.ts'
+import { pathsRequest } from '../../../../services/data/paths-request.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { aTaskSpec, aWorld, SECOND } from '../../world.ts'
 

@@ -5,7 +5,7 @@ import { MountType, TaskState, VolumeLocality, NodeAvailability } from '../../..
 import { aWorld, SECOND, type SpecInit } from '../../world.ts'
 import { drainCluster, LOCAL } from './cluster.ts'
 import { withAvailability } from '../../../../manager/data/slot-data.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 
 const VOLUME = { type: MountType.VOLUME, source: 'data', target: '/data' }
 const PREFERRED = { ...VOLUME, volumeLocality: VolumeLocality.PREFERRED }

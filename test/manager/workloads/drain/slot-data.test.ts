@@ -11,7 +11,7 @@ import {
 } from '../../../../proto/index.ts'
 import { StatusError } from '../../../../runtime/errors.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { isDesired, isServing, taskName } from '../../../../services/model/task.ts'
+import { isDesired, isServing, taskName } from '../../../../services/task/task.ts'
 import { isDataGivenUp } from '../../../../manager/data/slot-data.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { volumeCluster } from '../../data/anonymous/volume-cluster.ts'
@@ -169,7 +169,7 @@ for (const kind of ['preferred', 'anonymous'] as const) {
       await r.change(r.home, { availability: PAUSE })
       r.w.agent(r.home).report(r.first, TaskState.FAILED)
       await r.w.run(8 * SECOND)
-      t.match(r.reason(), `to move it, run: skein node drain ${r.home}`)
+      t.match(r.reason(), `to move it, run: skein node drain --move-data ${r.home}`)
       r.powerOff(r.home)
       await r.drain(r.home)
       await r.w.run(50 * SECOND)

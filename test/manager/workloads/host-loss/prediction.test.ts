@@ -4,7 +4,7 @@
 // the loss of every node, cut off one of them under the leader's real loops, and count replicas.
 import t from 'tap'
 import { HostLossAdvisor } from '../../../../manager/workloads/host-loss/advisor.ts'
-import { isGlobal } from '../../../../services/model/service.ts'
+import { isGlobal } from '../../../../services/service/service.ts'
 import { SECOND } from '../../world.ts'
 import { randomCluster } from '../drain/random-cluster.ts'
 

@@ -43,7 +43,7 @@ t.test('the restart policy applies to the task that held the slot', async t => {
     return decide(db(3, 'v1', condition), [old, rejected], NODES).created.length
   }
   t.equal(created(RestartCondition.ON_FAILURE, { status: ended(COMPLETE) }), 0)
-  const leaving = { sinceMs: NOW, stopFirst: 'its volume is moving' }
+  const leaving = { sinceMs: NOW, stopFirst: 'its volume is moving', stopFirstCause: 'volume' }
   t.equal(created(RestartCondition.NONE, { status: ended(SHUTDOWN), leaving }), 1)
 })
 

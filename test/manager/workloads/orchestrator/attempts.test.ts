@@ -7,7 +7,7 @@ import * as fc from 'fast-check'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import { aNode, aService, aTaskSpec } from '../../world.ts'
 import { UNDISTURBED } from './deciding.ts'
 

@@ -25,7 +25,6 @@ export const UNDISTURBED = {
   ...NO_FACTS,
   ledForMs: Infinity,
   defaultLogDriver: null,
-  mayAwaitPorts: false,
   sidecars: [],
   unfitIds: new Set<string>(),
   isServed: () => true,

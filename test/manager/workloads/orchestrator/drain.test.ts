@@ -2,7 +2,7 @@
 // run at a time.
 // Method: one subtest for each rule.
 import t from 'tap'
-import { TABLE_LIMIT_MS } from '../../../../services/model/task-withdrawal.ts'
+import { TABLE_LIMIT_MS } from '../../../../services/task/withdrawal.ts'
 import {
   MountType,
   NodeAvailability,
@@ -12,7 +12,7 @@ import {
 } from '../../../../proto/index.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 import { decide, NODES, NOW, decideWhenPrepared } from './deciding.ts'
-import { exclusiveReason } from '../../../../services/model/overlap.ts'
+import { exclusiveReason } from '../../../../services/task/overlap.ts'
 
 t.test(
   'on a drained node, the old task stops only after its replacement is running and in all endpoint tables',

@@ -16,7 +16,7 @@ import {
 import type { ReconcilePlan } from '../../../../manager/workloads/orchestrator/plan.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
-import { isDesired, observedState } from '../../../../services/model/task.ts'
+import { isDesired, observedState } from '../../../../services/task/task.ts'
 import { aNode, aService, aTaskSpec, type SpecInit } from '../../world.ts'
 import { UNDISTURBED } from './deciding.ts'
 

@@ -10,7 +10,7 @@ import {
   UpdateOrder,
   v1,
 } from '../../../../proto/index.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { aNetwork, aService, aTaskSpec, aWorld, type SpecInit } from '../../world.ts'
 
 const { STARTING, RUNNING } = TaskState

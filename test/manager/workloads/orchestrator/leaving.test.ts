@@ -7,7 +7,7 @@ import {
   SLOW_TABLE_LIMIT_MS,
   stopDeadlineMs,
   TABLE_LIMIT_MS,
-} from '../../../../services/model/task-withdrawal.ts'
+} from '../../../../services/task/withdrawal.ts'
 import { stopUngrouped } from '../../gate/stop-fixture.ts'
 import { reap } from '../../../../manager/workloads/orchestrator/reaper.ts'
 import { MountType, NodeAvailability, NodeState, TaskState } from '../../../../proto/index.ts'
@@ -15,10 +15,9 @@ import {
   DRAIN_WAIT_MS,
   drainWaitMs,
   shutdownDelayText,
-} from '../../../../services/model/task-shutdown.ts'
+} from '../../../../services/task/shutdown.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 import { decide, NOW, decideWhenPrepared } from './deciding.ts'
-import { withSafeDrainWait } from '../../../../manager/workloads/orchestrator/withdrawal.ts'
 
 const SHUTDOWN = TaskState.SHUTDOWN
 const ON_BACK = { networks: [{ networkId: 'back', address: '10.0.0.2' }] }
@@ -202,14 +201,6 @@ t.test(
     t.equal(shutdownDelayText(aTask(aService('web'))), '')
   },
 )
-
-t.test('the drain wait applies in full until every node is upgraded', async t => {
-  const task = aTask(aService('web'), { leaving: { endsWhenIdle: true } })
-  const endsEarly = (skeinVersion: string) =>
-    withSafeDrainWait(task, [aNode('n1'), aNode('n2', { description: { skeinVersion } })]).leaving
-      ?.endsWhenIdle
-  t.strictSame([endsEarly('0.4.0'), endsEarly('0.5.0')], [false, true])
-})
 
 t.test('a task that stops first may finish slow requests if other replicas serve', async t => {
   const hasPeers = (replicas: number, parts: Parameters<typeof aTask>[1] = {}) => {

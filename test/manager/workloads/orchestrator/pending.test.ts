@@ -5,7 +5,7 @@ import t from 'tap'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { make } from '../../../../proto/codec.ts'
 import { type Service, TaskState, UpdateOrder, v1 } from '../../../../proto/index.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import { aNode, aService, aTask, aTaskSpec, aWorld, SECOND } from '../../world.ts'
 import { decide, situationOf } from './deciding.ts'
 

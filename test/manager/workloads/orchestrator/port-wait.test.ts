@@ -18,7 +18,7 @@ import {
   v1,
   MountType,
 } from '../../../../proto/index.ts'
-import { isPaused } from '../../../../services/model/update.ts'
+import { isPaused } from '../../../../services/release/update.ts'
 import { aSpec } from '../../api/fixture.ts'
 import { apply, NODES, situationOf } from './deciding.ts'
 import { needsSidecarOf } from '../../../../manager/workloads/orchestrator/port-wait.ts'
@@ -48,7 +48,7 @@ class Site {
   }
 
   #reconcile(): void {
-    const plan = reconcile({ ...situationOf(this.service, this.tasks, NODES), mayAwaitPorts: true })
+    const plan = reconcile(situationOf(this.service, this.tasks, NODES))
     this.service = plan.service ?? this.service
     this.tasks = apply(this.tasks, plan)
   }
@@ -90,7 +90,6 @@ t.test('a published port that no task has tried is awaited briefly, and only onc
 t.test('a changed port gets the usual time, even if the container is unchanged', async t => {
   const wait = listening(published(80), 80).deploy('web:1', published(88))
   t.has(wait, { ports: [88], limitMs: 120_000, required: true })
-  t.equal(wait?.abandoned, undefined)
 })
 
 t.test('a version that does not listen pauses the update, unless failures are ignored', async t => {

@@ -13,7 +13,7 @@ import {
   UpdateOrder,
 } from '../../../../proto/index.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
-import { abandonedTask } from '../../../../services/model/restart.ts'
+import { abandonedTask } from '../../../../services/task/restart.ts'
 import { aNode, aService, aTask, aTaskSpec, type SpecInit } from '../../world.ts'
 import { apply, decide, NODES, NOW, situationOf } from './deciding.ts'
 

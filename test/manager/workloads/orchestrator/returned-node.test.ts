@@ -2,7 +2,7 @@
 // Method: the leader's loops in virtual time, with agents whose tasks start only when told to.
 import t, { type Test } from 'tap'
 import { NodeAvailability, type Task, TaskState } from '../../../../proto/index.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { aLeader, ROOT } from '../../isolation/fixture.ts'
 import { SECOND } from '../../world.ts'
 

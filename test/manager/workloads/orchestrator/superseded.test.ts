@@ -5,9 +5,9 @@
 // that may have to reject the replacement.
 import t, { type Test } from 'tap'
 import { Addresses } from '../../../../manager/allocator/addresses.ts'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { Orchestrator } from '../../../../manager/workloads/orchestrator/orchestrator.ts'
-import type { Placer } from '../../../../manager/workloads/scheduler/inline-placer.ts'
+import type { Placer } from '../../../../manager/scheduler/inline-placer.ts'
 import { reconcile } from '../../../../manager/workloads/orchestrator/reconcile.ts'
 import { rollouts } from '../../../../manager/workloads/rollout/loop.ts'
 import {

@@ -1,7 +1,7 @@
 // Goal: a task evicts the fewest tasks of lower priority, only if that helps, and they come back.
 // Method: run the leader's loops in virtual time on nodes with 8 GiB.
 import t from 'tap'
-import { evictionNotes } from '../../../../manager/workloads/scheduler/priority/notes.ts'
+import { evictionNotes } from '../../../../manager/scheduler/priority/notes.ts'
 import {
   MountType,
   PublishMode,
@@ -9,7 +9,7 @@ import {
   TaskState,
   VolumeLocality,
 } from '../../../../proto/index.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import type { SpecInit } from '../../world.ts'
 import { drainCluster } from '../drain/cluster.ts'
 import { anElectingWorld, sized } from './world.ts'

@@ -1,7 +1,7 @@
 // Goal: a slot keeps its capacity while it restarts, and only for as long as it wants it.
 // Method: on one node, a pending service waits for the capacity of a database that is disturbed.
 import t, { type Test } from 'tap'
-import { explain } from '../../../../manager/workloads/scheduler/explain.ts'
+import { explain } from '../../../../manager/scheduler/explain.ts'
 import {
   MountType,
   PublishMode,
@@ -10,7 +10,7 @@ import {
   UpdateFailureAction,
 } from '../../../../proto/index.ts'
 import { stopUngrouped } from '../../gate/stop-fixture.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { aDescription } from '../../fake-agent.ts'
 import { aNode, type SpecInit } from '../../world.ts'
 import { anElectingWorld, type ElectingWorld, GIB, sized } from './world.ts'

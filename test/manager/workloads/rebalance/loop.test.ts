@@ -11,7 +11,7 @@ import {
 import { CALM_MS } from '../../../../manager/workloads/rebalance/loop.ts'
 import { PLACE_LIMIT_MS } from '../../../../manager/workloads/orchestrator/move.ts'
 import { type Service, type Task, TaskState } from '../../../../proto/index.ts'
-import { observedState } from '../../../../services/model/task.ts'
+import { observedState } from '../../../../services/task/task.ts'
 import { aNetwork, aNode, aService, aTaskSpec, SECOND, type SpecInit, World } from '../../world.ts'
 
 /** Starts six tasks on two nodes, then adds a third node. */

@@ -9,7 +9,7 @@ import { advance } from '../../../../manager/workloads/rollout/advance.ts'
 import type { ServiceTasks, RolloutInput } from '../../../../manager/workloads/rollout/input.ts'
 import { make } from '../../../../proto/codec.ts'
 import { RolloutPhase, type Service, TaskState, UpdateState, v1 } from '../../../../proto/index.ts'
-import { isRolloutHeld, effectiveService } from '../../../../services/model/rollout.ts'
+import { isRolloutHeld, effectiveService } from '../../../../services/release/rollout.ts'
 import { aNode, aService, aTask, aTaskSpec } from '../../world.ts'
 
 const NOW = 10_000_000

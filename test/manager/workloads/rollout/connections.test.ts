@@ -3,13 +3,11 @@
 // Method: run the leader's loops with agents that count connections, and test the comparison
 // separately.
 import t, { type Test } from 'tap'
-import {
-  compareConnections,
-  hasHigherFailureRate,
-} from '../../../../manager/workloads/rollout/connections.ts'
+import { compareConnections } from '../../../../manager/workloads/rollout/connections.ts'
 import { make } from '../../../../proto/codec.ts'
 import { RolloutVerdict, type StreamFrame, TaskState, v1 } from '../../../../proto/index.ts'
 import { duplexPair } from '../../../../runtime/duplex.ts'
+import { hasHigherFailureRate } from '../../../../services/release/traffic.ts'
 import { aService, aTask, SECOND, type World } from '../../world.ts'
 import { aCluster, CANARY, MINUTE, THREE } from './cluster.ts'
 

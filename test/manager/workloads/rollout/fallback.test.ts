@@ -2,8 +2,9 @@
 // forbids that, and nothing is undone after the watch.
 // Method: send releases through the Control API to in-memory agents, which fail chosen tasks.
 import t, { type Test } from 'tap'
-import { withMigrations } from '../../../../manager/workloads/orchestrator/update/migration.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { UNWATCHED_UPDATE } from '../../../../manager/upgrade/rollouts.ts'
+import { convertOldShapes, hasOldShapes } from '../../../../manager/upgrade/shapes.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import {
   DependencyCondition,
   MountType,
@@ -16,7 +17,7 @@ import {
 import { aSpec, caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster, MINUTE, THREE } from './cluster.ts'
-import { dataObstacle, servingText } from '../../../../services/model/serving-text.ts'
+import { dataObstacle, servingText } from '../../../../services/release/serving-text.ts'
 
 const DATA = [{ type: MountType.VOLUME, source: 'data', target: '/data' }]
 const versionOf = (task: Task): string => task.spec?.container?.hostname ?? ''
@@ -192,8 +193,8 @@ t.test('an adopted update does not protect a failing slot that has no data', asy
   const [first, ...others] = s.w.store.view(tx => tx.tasksOfService(known.id)).filter(isDesired)
   const failing = { ...first, spec: known.spec?.task, status: null }
   const service = { ...known, workingSpec: null, watch: null }
-  const input = { service, tasks: [failing, ...others], nodes: new Map(), nowMs: s.w.clock.now() }
-  t.same(withMigrations(input as never).watch?.migratedSlots, [])
+  const tx = { tasksOfService: () => [failing, ...others], get: () => undefined }
+  t.same(UNWATCHED_UPDATE.convert(service, tx as never, s.w.clock.now()).watch?.migratedSlots, [])
 })
 
 t.test('an update that a 0.4 leader has written keeps its working revision', async t => {
@@ -201,6 +202,8 @@ t.test('an update that a 0.4 leader has written keeps its working revision', asy
   await s.release('bad')
   const { rollbackVersion: _, ...known } = s.web()
   await s.w.store.update(tx => tx.update('service', { ...known, workingSpec: null, watch: null }))
+  await convertOldShapes(s.w.store, s.w.clock.now())
+  t.notOk(s.w.store.view(hasOldShapes))
   await s.w.run(SECOND)
   await s.crash(2)
   t.equal(s.serving(), 'good good good')

@@ -1,7 +1,7 @@
-// Goal: at any stage, an update can continue from state that was stored by an earlier release.
+// Goal: at any stage, an update can continue from state that release 0.1 or 0.2 has stored.
 // Method: run the leader's loops in virtual time. Twice a second, rewrite the service with only the
-// fields that an earlier release keeps: either `updateStatus` alone, or `updateStatus` and the
-// rollout phases.
+// fields that those releases have: either `updateStatus` alone, or `updateStatus` and the rollout
+// phases. Then convert it, as a new leader does before it starts its loops.
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import {
@@ -13,16 +13,20 @@ import {
   UpdateState,
   v1,
 } from '../../../../proto/index.ts'
-import { rolloutOutcome } from '../../../../services/model/rollout.ts'
+import { rolloutOutcome } from '../../../../services/release/rollout.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aCluster, THREE } from './cluster.ts'
+import {
+  OPEN_DURING_ROLLBACK,
+  ROLLOUT_WITHOUT_STAGE,
+} from '../../../../manager/upgrade/rollouts.ts'
 
 const update = { parallelism: 1, delayMs: 3 * SECOND, monitorMs: SECOND }
 const SLOW = { ...THREE, update }
 const PHASES = { before: { command: ['migrate'] }, canary: { tasks: 1, bakeMs: 3 * SECOND } }
 const all = (image: string): string[] => [image, image, image]
-/** Matches the rollout fields that earlier releases do not recognize and therefore drop. */
+/** Matches the rollout fields that release 0.3 added. */
 const ADDED = /^(stage|open|reason|reports|pause|update.*)$/
 
 function asReleased(service: Service): Service {
@@ -36,7 +40,12 @@ async function mixedCluster(t: Test) {
   const { w, deploy } = cluster
   await deploy('web', 'web:1', null, SLOW)
   const rewrite = (change = asReleased) =>
-    w.store.update(tx => tx.update('service', change(asReleased(tx.resolve('service', 'web')))))
+    w.store.update(tx => {
+      let web = change(asReleased(tx.resolve('service', 'web')))
+      for (const shape of [ROLLOUT_WITHOUT_STAGE, OPEN_DURING_ROLLBACK])
+        if (shape.matches(web, tx)) web = shape.convert(web, tx, w.clock.now())
+      tx.update('service', web)
+    })
   const run = async (seconds: number): Promise<void> => {
     for (let half = 0; half < 2 * seconds; half++) {
       await rewrite()

@@ -3,7 +3,7 @@
 // Method: run the leader's loops in virtual time, with proxies that send each task one request a
 // second.
 import t, { type Test } from 'tap'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { rollouts } from '../../../../manager/workloads/rollout/loop.ts'
 import { make } from '../../../../proto/codec.ts'
 import { RolloutCode, RolloutVerdict, v1 } from '../../../../proto/index.ts'

@@ -5,7 +5,6 @@ import t from 'tap'
 import {
   addInterval,
   countsToStore,
-  hasMoreServerErrors,
   NO_RESPONSES,
   responsesByTask,
   type TaskResponses,
@@ -13,6 +12,7 @@ import {
 import { make } from '../../../../proto/codec.ts'
 import { type ResponseCounts, v1 } from '../../../../proto/index.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
+import { hasMoreServerErrors } from '../../../../services/release/traffic.ts'
 
 type Share = readonly [errors: number, total: number]
 

@@ -12,7 +12,7 @@ import {
   type Service,
   v1,
 } from '../../../../proto/index.ts'
-import { clampFutureTimes } from '../../../../manager/loops/past-times.ts'
+import { clampFutureTimes } from '../../../../manager/controller/past-times.ts'
 import { decideTicks } from '../../../../manager/workloads/schedules/decide.ts'
 import { recordRunEnd, runsWith } from '../../../../manager/workloads/schedules/runs.ts'
 import { seededRandom } from '../../../../runtime/random.ts'

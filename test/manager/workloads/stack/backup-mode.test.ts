@@ -1,12 +1,12 @@
 // Goal: only new backups pause automatically, and a schedule that 0.4 stored stays live.
 // Method: store such a schedule in an in-memory manager, and change it with deploys and requests.
 import t from 'tap'
+import { authorizedSettings } from '../../../../manager/data/volumes/backup/authorized-settings.ts'
 import { settingsUpdate } from '../../../../cli/backup/settings.ts'
-import { authorizedSettings } from '../../../../manager/api/volume/backup/backup.ts'
 import { requestedDestination } from '../../../../manager/api/volume/backup/destinations.ts'
 import { make } from '../../../../proto/codec.ts'
 import { v1, type VolumeBackup } from '../../../../proto/index.ts'
-import { backupMode } from '../../../../services/model/backup-mode.ts'
+import { backupMode } from '../../../../services/backup/mode.ts'
 import { roundTrip, stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
 

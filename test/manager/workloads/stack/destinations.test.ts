@@ -4,11 +4,9 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { v1 } from '../../../../proto/index.ts'
-import { backupsOf, destinationName } from '../../../../services/model/backup-destinations.ts'
-import { parseCompose } from '../../../../services/compose/parse.ts'
+import { backupsOf, destinationName } from '../../../../services/backup/destinations.ts'
 import { roundTrip, stackConsole } from '../../../compose/round-trip.ts'
 import { ROOT } from '../../../daemon/api/https/fixture.ts'
-import { ignoredDestinations } from '../../../../services/compose/deploy/warnings.ts'
 import { addBackupSecret, BACKUP_SECRET } from '../../../support/backup-secret.ts'
 
 const CLUSTER = '{ to: cluster, every: 1m }'
@@ -69,13 +67,4 @@ t.test('a deploy keeps the schedules that commands added before and after it', a
   t.strictSame(scheduled(), ['cluster', '/before', '/after'])
   await deploy('[]')
   t.strictSame(scheduled(), ['/before', '/after'])
-})
-
-t.test('the CLI warns if the leader is too old to apply a second destination', async t => {
-  const text = `name: shop\nservices: { db: { image: db, volumes: ['data:/d'] } }\nvolumes: { data: { x-skein: { backup: ${BOTH} } } }\nsecrets: { ${BACKUP_SECRET}: { external: true } }`
-  const stack = parseCompose(text, { fileName: 'compose.yaml', env: {} })
-  const warnings = (logFormat: number) =>
-    ignoredDestinations({ cluster: async () => ({ logFormat }) }, stack)
-  t.match((await warnings(5))[0], 'only to its first destination')
-  t.strictSame(await warnings(6), [])
 })

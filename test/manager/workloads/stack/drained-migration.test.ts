@@ -7,7 +7,7 @@ import {
   RestartCondition,
   TaskState,
 } from '../../../../proto/index.ts'
-import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
+import { HOOK_LIMIT_MS } from '../../../../services/release/rollout.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, spec } from './fixture.ts'
 

@@ -14,7 +14,7 @@ import {
 import { runningTasks } from '../../../../manager/workloads/stack/effects/order.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { SECOND } from '../../world.ts'
-import { ATOMIC, aStack, HOOK, spec } from './fixture.ts'
+import { ATOMIC, aStack, HOOK, spec, withClients } from './fixture.ts'
 
 const { Order, OnFailure } = v1.ServiceEffects
 const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
@@ -50,7 +50,7 @@ const ORDERS: readonly (readonly [string, ServiceSpecInit, number, boolean])[] =
 
 for (const [name, more, order, interrupts] of ORDERS)
   t.test(`the order and the interruption of an update: ${name}`, async t => {
-    const { w, deploy, start, settle } = await aStack(t)
+    const { w, deploy, start, settle } = withClients(await aStack(t))
     await deploy([spec('web', 'v1', more)])
     const step = stepOf(await start([spec('web', 'v2', more)]))
     t.match(step?.effects, { order, interrupts })
@@ -130,7 +130,7 @@ for (const [more, options, onFailure, image] of FAILURES)
   })
 
 t.test('scaling restarts nothing, and an unbuilt image may', async t => {
-  const { deploy, start } = await aStack(t)
+  const { deploy, start } = withClients(await aStack(t))
   await deploy([spec('web', 'v1', replicas(1))])
   const scaled = await start([spec('web', 'v1', replicas(2))], { dryRun: true })
   t.match(stepOf(scaled)?.effects, { order: Order.NO_RESTART, interrupts: false })

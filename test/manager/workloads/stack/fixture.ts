@@ -9,10 +9,10 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
-import { isUnfinished, resultText } from '../../../../services/model/deploy-outcome.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { isUnfinished, outcomeLines } from '../../../../services/release/deploy-outcome.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { aSpec, caller } from '../../api/fixture.ts'
-import { SECOND, settle as drain } from '../../world.ts'
+import { SECOND, settle as drain, type World } from '../../world.ts'
 import { aCluster } from '../rollout/cluster.ts'
 
 const STEP_MS = 200
@@ -21,6 +21,14 @@ export const ATOMIC = { atomic: true }
 
 export const spec = (name: string, image: string, more: ServiceSpecInit = {}) =>
   aSpec(name, { ...more, task: { ...more.task, container: { ...more.task?.container, image } } })
+
+export const LISTENING = { sockets: { names: ['80/tcp'] } }
+
+/** Makes every container report a listening socket, so that its service has clients. */
+export function withClients<T extends { readonly w: World }>(stack: T): T {
+  for (const agent of stack.w.agents.values()) agent.details = () => ({ container: LISTENING })
+  return stack
+}
 
 export async function aStack(t: Test, nodes = ['n1']) {
   const cluster = await aCluster(t, nodes)
@@ -58,7 +66,8 @@ export async function aStack(t: Test, nodes = ['n1']) {
     return response
   }
   const revisions = () => w.store.view(tx => tx.list('revision').filter(({ stack }) => stack))
-  const results = () => revisions().map(resultText)
+  const results = () =>
+    revisions().map(({ outcome }) => (outcome ? outcomeLines(outcome).join('\n') : ''))
   const running = () =>
     Object.fromEntries(
       w.store

@@ -8,7 +8,7 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
-import { byAge } from '../../../../services/model/task.ts'
+import { byAge } from '../../../../services/task/task.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, spec } from './fixture.ts'

@@ -3,7 +3,7 @@
 // that a stack no longer declares.
 import t, { type Test } from 'tap'
 import { Registry } from 'prom-client'
-import { loopDeps } from '../../../../manager/loops/loop.ts'
+import { loopDeps } from '../../../../manager/controller/loop.ts'
 import { stackReconciler } from '../../../../manager/workloads/stack/lifecycle/reconciler.ts'
 import { make } from '../../../../proto/codec.ts'
 import { StackChange, v1 } from '../../../../proto/index.ts'
@@ -166,8 +166,7 @@ t.test('a stack of an earlier release gets a revision when the state is converte
   const s = await withStack(t, 2)
   await s.deploy(1)
   await s.store.update(tx => tx.list('revision').forEach(({ id }) => tx.delete('revision', id)))
-  const member = { store: s.store, transferLeadership: async () => undefined }
-  await convertState({ nodeId: 'm1', member, ask: async () => make(v1.ManagerFacts, {}) })
+  await convertState(s.store, 'm1', 0)
   t.match(await s.history(), [
     { number: 1, stack: { services: { length: 1 }, payloads: { length: 2 } } },
   ])

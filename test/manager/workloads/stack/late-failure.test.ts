@@ -9,7 +9,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
-import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
+import { rollbackTarget } from '../../../../services/release/deploy-outcome.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
@@ -89,7 +89,7 @@ t.test('a service that has fallen back stops and starts with its working revisio
   const shop = { name: 'shop' }
   await s.w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: LOG_FORMAT }))
   await s.crash()
-  await t.rejects(s.control.restartStack(shop, caller), /failed update.*skein service rollback web/)
+  await t.rejects(s.control.restartStack(shop, caller), /failed update.*skein stack rollback shop/)
   t.same((await s.control.stopStack(shop, caller)).warnings, [])
   await s.run(10 * SECOND)
   t.same(s.running(), { api: '', web: '' })

@@ -215,12 +215,6 @@ t.test('a stop warns about an unfinished update, and is rejected while a hook ru
   await t.rejects(control.stopStack({ name: 'nope' }, LOCAL), { code: 'NotFound' })
 })
 
-t.test('a stop is rejected until the upgrade is finished', async t => {
-  const { w, stop } = await aShop(t, [spec('web')])
-  await w.store.update(tx => tx.update('cluster', { ...tx.cluster(), logFormat: 5 }))
-  await t.rejects(stop(), /stopped stacks are not available until the cluster upgrade/)
-})
-
 t.test('anonymous volumes are kept, and a start waits for their node', async t => {
   const { w, control, deploy, data, task, losses } = await volumeCluster(t)
   await deploy(spec('db'))

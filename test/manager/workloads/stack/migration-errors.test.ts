@@ -12,7 +12,7 @@ import {
   type ServiceSpecInit,
   TaskState,
 } from '../../../../proto/index.ts'
-import { byAge, observedState } from '../../../../services/model/task.ts'
+import { byAge, observedState } from '../../../../services/task/task.ts'
 import { serviceFinding } from '../../../../services/status/workloads.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'

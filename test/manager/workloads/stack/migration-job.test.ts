@@ -2,7 +2,7 @@
 // Method: run the leader's loops in virtual time, with tasks that end when the test says so.
 import t, { type Test } from 'tap'
 import { DependencyCondition, NodeAvailability, TaskState } from '../../../../proto/index.ts'
-import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
+import { HOOK_LIMIT_MS } from '../../../../services/release/rollout.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'

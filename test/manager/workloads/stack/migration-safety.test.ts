@@ -8,12 +8,12 @@ import {
   TaskState,
   WaitReason,
 } from '../../../../proto/index.ts'
-import { HOOK_LIMIT_MS } from '../../../../services/model/rollout.ts'
+import { HOOK_LIMIT_MS } from '../../../../services/release/rollout.ts'
 import { caller } from '../../api/fixture.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
-import { updateWait } from '../../../../services/model/stored-waits.ts'
+import { updateWait } from '../../../../services/wait/stored.ts'
 
 const mounts = [{ type: MountType.BIND, source: '/srv/data', target: '/data' }]
 const site = (image: string) => [

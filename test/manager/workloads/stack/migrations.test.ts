@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { migratingService } from '../../../../manager/git/migration.ts'
 import { DependencyCondition, RestartCondition, TaskState } from '../../../../proto/index.ts'
-import { isPaused } from '../../../../services/model/update.ts'
+import { isPaused } from '../../../../services/release/update.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'
 

@@ -10,10 +10,10 @@ import {
   TaskState,
   v1,
 } from '../../../../proto/index.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
-import { aStack, spec } from './fixture.ts'
+import { aStack, LISTENING, spec, withClients } from './fixture.ts'
 
 const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
 const ONE = { replicated: { replicas: 1 } }
@@ -31,7 +31,7 @@ const web = (mode: object, container: object = {}, constraints: string[] = []) =
   }) as ServiceSpecInit
 
 async function aShop(t: Test) {
-  const stack = await aStack(t, ['n1', 'n2', 'n3'])
+  const stack = withClients(await aStack(t, ['n1', 'n2', 'n3']))
   const { w, run } = stack
   const service = () => stack.service('shop_web')
   const live = (): readonly Task[] =>
@@ -130,7 +130,9 @@ t.test('anonymous volumes pass between a slot and its node', async t => {
   const volumeOf = (task: Task): string => task.storage?.inheritedVolumes['/data'] ?? task.id
   for (const agent of w.agents.values())
     agent.details = (task, state) =>
-      state >= TaskState.RUNNING ? { anonymousVolumes: { names: { '/data': volumeOf(task) } } } : {}
+      state >= TaskState.RUNNING
+        ? { container: LISTENING, anonymousVolumes: { names: { '/data': volumeOf(task) } } }
+        : {}
   const data = () => live().map(task => `${task.nodeId} ${volumeOf(task)}`)
   await deploy([web(ONE, {}, ['node.hostname == n2'])])
   const [first = ''] = data()

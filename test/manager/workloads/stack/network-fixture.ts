@@ -9,9 +9,9 @@ import {
   type Task,
   TaskState,
 } from '../../../../proto/index.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { SECOND } from '../../world.ts'
-import { aStack, spec } from './fixture.ts'
+import { aStack, spec, withClients } from './fixture.ts'
 
 export const NET = 'shop_net'
 export const subnets = (...list: string[]): NetworkSpecInit => ({
@@ -34,7 +34,7 @@ export const shop = (image = 'v1') => [
 ]
 
 export async function aNetworkedStack(t: Test, services = shop(), settings = FIRST) {
-  const stack = await aStack(t, ['n1', 'n2'])
+  const stack = withClients(await aStack(t, ['n1', 'n2']))
   const { store } = stack.w
   const request = (network: NetworkSpecInit, more: DeployStackRequestInit = {}) => ({
     networks: [{ name: NET, spec: { driver: 'overlay', ...network } }],

@@ -13,8 +13,8 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import type { Caller } from '../../../../proto/service.ts'
-import { rollbackTarget } from '../../../../services/model/deploy-outcome.ts'
-import { recordOf } from '../../../../services/model/rollout-record.ts'
+import { rollbackTarget } from '../../../../services/release/deploy-outcome.ts'
+import { recordOf } from '../../../../services/release/rollout-record.ts'
 import { outcomeNow } from '../../../../manager/workloads/stack/outcome/state.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'

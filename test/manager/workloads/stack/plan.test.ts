@@ -3,7 +3,7 @@
 import t from 'tap'
 import { declaredStack } from '../../../../manager/workloads/stack/model/declared.ts'
 import { deployInto } from '../../../../manager/workloads/stack/deploy.ts'
-import { declaredSettings } from '../../../../manager/api/volume/backup/declared-settings.ts'
+import { declaredSettings } from '../../../../manager/workloads/stack/backup/declared-settings.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
 import { parseCompose } from '../../../../services/compose/parse.ts'
 import { deployRequest } from '../../../../services/compose/request/request.ts'

@@ -11,7 +11,7 @@ import {
   RestartCondition,
 } from '../../../../proto/index.ts'
 import { LOG_FORMAT } from '../../../../proto/log-format.ts'
-import { STACK_LABEL } from '../../../../services/model/compose-project.ts'
+import { STACK_LABEL } from '../../../../services/project/compose-project.ts'
 import { defaultUpdate } from '../../../../services/spec/defaults.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { caller } from '../../api/fixture.ts'

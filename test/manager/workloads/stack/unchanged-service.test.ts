@@ -2,7 +2,7 @@
 // Method: run the leader's loops in virtual time, and crash `web` around a deploy of `db`.
 import t, { type Test } from 'tap'
 import { NodeState, TaskState } from '../../../../proto/index.ts'
-import { isProvisional } from '../../../../services/model/deploy-outcome.ts'
+import { isProvisional } from '../../../../services/release/deploy-outcome.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, spec } from './fixture.ts'
 

@@ -7,7 +7,7 @@ import { changedChecks, recordCheck } from '../../../../manager/data/volumes/dri
 import { STACK_LABEL } from '../../../../services/compose/stack.ts'
 import { outdatedOptionsFinding } from '../../../../services/status/volume-options.ts'
 import { SECOND } from '../../world.ts'
-import { aStack, spec } from './fixture.ts'
+import { aStack, spec, withClients } from './fixture.ts'
 
 const { INTERRUPTION, DATA_LEFT_BEHIND } = v1.StepMark.Kind
 const nfs = (device: string) => ({ type: 'nfs', o: 'addr=files', device })
@@ -26,7 +26,7 @@ function services(volumeOptions: Record<string, string>, image = 'v1'): ServiceS
 const deviceOf = ({ spec }: Task) => spec?.container?.mounts[0]?.volumeOptions['device']
 
 async function aShop(t: Test) {
-  const stack = await aStack(t)
+  const stack = withClients(await aStack(t))
   const { w } = stack
   const tasks = () =>
     w.store

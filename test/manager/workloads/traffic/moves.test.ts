@@ -9,7 +9,7 @@ import {
   v1,
   type WebRouteInit,
 } from '../../../../proto/index.ts'
-import { watchText } from '../../../../services/model/watch-text.ts'
+import { watchText } from '../../../../services/release/watch-text.ts'
 import { pauseFinding } from '../../../../services/status/updates.ts'
 import { problemsIn } from '../../../services/status/support.ts'
 import { runProxies } from '../../../support/proxy-traffic.ts'

@@ -12,7 +12,7 @@ import {
   v1,
 } from '../../../../proto/index.ts'
 import { seededRandom } from '../../../../runtime/random.ts'
-import { nameOf } from '../../../../services/model/object-names.ts'
+import { nameOf } from '../../../../services/kinds/object-names.ts'
 import { caller } from '../../api/fixture.ts'
 import { tablesAt } from '../../fake-agent.ts'
 import { SECOND } from '../../world.ts'

@@ -2,7 +2,7 @@
 // Method: run the leader's loops with in-memory agents, and hold the rollout with a dependency.
 import t, { type Test } from 'tap'
 import { DependencyCondition, TaskState } from '../../../../proto/index.ts'
-import { isRolloutHeld } from '../../../../services/model/rollout.ts'
+import { isRolloutHeld } from '../../../../services/release/rollout.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'
 

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap'
 import { make } from '../../../../proto/codec.ts'
 import { MountType, type ServiceSpecInit, TaskState, v1 } from '../../../../proto/index.ts'
-import { isDesired } from '../../../../services/model/task.ts'
+import { isDesired } from '../../../../services/task/task.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aSite, spec } from './site.ts'

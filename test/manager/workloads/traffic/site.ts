@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { meshPorts } from '../../../../agent/network/plan/balance.ts'
 import { make } from '../../../../proto/codec.ts'
-import { resolveRoutes } from '../../../../manager/nodes/routes/entries.ts'
+import { resolveRoutes } from '../../../../manager/routes/entries.ts'
 import { EndpointState, type ServiceSpecInit, TaskState, v1 } from '../../../../proto/index.ts'
 import { meshMembers } from '../../../../services/net/ingress.ts'
 import { serverPort } from '../../../../services/routes/servers.ts'

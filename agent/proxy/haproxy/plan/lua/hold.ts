@@ -1,8 +1,9 @@
 // Lua: holds a request while its route or auth service has no ready task.
+import { HOLD_LIMIT_MS } from '../../../../../services/routes/route-hold.ts'
 import { AWAITED_MAP } from '../names.ts'
 
 export const HOLD_LUA = String.raw`
-local SHORT_HOLD_MS, MAX_HOLD_MS = 5000, 30000
+local SHORT_HOLD_MS, MAX_HOLD_MS = 5000, ${HOLD_LIMIT_MS}
 local MAX_HELD_PER_ROUTE, MAX_HELD = 1000, 5000
 local awaited = Map.new(directory .. '/${AWAITED_MAP}', Map._str)
 

@@ -8,8 +8,9 @@ import {
   type VolumeBackup,
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
-import { StatusError } from '../../../../../runtime/errors.ts'
+import { failedPrecondition, StatusError } from '../../../../../runtime/errors.ts'
 import { newId } from '../../../../../runtime/random.ts'
+import { authorizedSettings } from '../../../../data/volumes/backup/authorized-settings.ts'
 import { redact } from '../../../../../services/kinds/redact.ts'
 import {
   backupsOf,
@@ -19,9 +20,9 @@ import {
   findDestination,
   requireDestination,
   withDestinations,
-} from '../../../../../services/model/backup-destinations.ts'
-import { nameOf } from '../../../../../services/model/object-names.ts'
-import { settingsVolume, withBackupSettings } from '../../../../../services/model/stack-backup.ts'
+} from '../../../../../services/backup/destinations.ts'
+import { nameOf } from '../../../../../services/kinds/object-names.ts'
+import { settingsVolume, withBackupSettings } from '../../../../../services/backup/stack-backup.ts'
 import { volumePasswordWarnings } from '../../../../access/backup-password.ts'
 import { type Principal, userOf } from '../../../../access/principal.ts'
 import {
@@ -42,9 +43,7 @@ import {
 import { storeBackupSettings } from '../../../../workloads/stack/backup/deploy.ts'
 import { updateMembers } from '../../../../workloads/stack/backup/members.ts'
 import type { ControlDeps } from '../../../deps.ts'
-import { failedPrecondition } from '../../../sequence.ts'
-import { requireUsableSecret } from '../access.ts'
-import { authorizedSettings } from '../backup.ts'
+import { requireUsableSecret } from '../../../../data/volumes/backup/access.ts'
 import { withRequested } from '../destinations.ts'
 import { passwordWarnings } from '../warnings.ts'
 import { requireStack } from './list.ts'
@@ -125,7 +124,7 @@ function requestedSettings(
   const isNew = settings.repository !== stored.repository || settings.secret !== stored.secret
   const hasOwnPassword = isNew && /^(\/|\w+:)/.test(settings.repository)
   return {
-    settings: withRequested(tx, before, stored, backup),
+    settings: withRequested(before, stored, backup),
     backup,
     warnings: [
       ...volumePasswordWarnings(tx, settings.secret),

@@ -1,18 +1,18 @@
 // Selects the set that a stack's restore brings back.
 import type { RestoreStackRequest, VolumeSnapshot } from '../../../../../proto/index.ts'
-import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
-import { requireConsistent } from '../../../../../services/model/inconsistent-backup.ts'
+import { failedPrecondition, hasCode, StatusError } from '../../../../../runtime/errors.ts'
+import { requireConsistent } from '../../../../../services/backup/inconsistent.ts'
 import { dataIdOf } from '../../../../data/volumes/identity.ts'
-import { failedPrecondition } from '../../../sequence.ts'
-import { defaultBackups, isLatest } from '../choose-data.ts'
+import { defaultBackups, isLatest } from '../../../../data/volumes/restore/select/data.ts'
 import { missingFrom, type StackListing } from './list.ts'
-import { stackRestoreCommand } from '../../../../../services/model/restore-command.ts'
+import { stackRestoreCommand } from '../../../../../services/backup/restore-command.ts'
 
 const CHOICES_MAX = 5
 
 /** @throws StatusError NotFound, or FailedPrecondition if the user must choose */
 export function chooseSet(request: RestoreStackRequest, listing: StackListing): VolumeSnapshot {
-  const { name: stack, snapshot } = request
+  const { snapshot } = request
+  const stack = request.source || request.name
   const { sets, warnings } = listing
   const isDefault = isLatest({ snapshot })
   const matching = isDefault

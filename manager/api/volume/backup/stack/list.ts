@@ -9,24 +9,24 @@ import type {
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
 import { chunks } from '../../../../../runtime/collections.ts'
-import { hasCode, StatusError } from '../../../../../runtime/errors.ts'
+import { failedPrecondition, hasCode, StatusError } from '../../../../../runtime/errors.ts'
 import {
   defaultBackup,
   destinationName,
   findDestination,
   narrowedTo,
-} from '../../../../../services/model/backup-destinations.ts'
+} from '../../../../../services/backup/destinations.ts'
 import {
   CLUSTER_REPOSITORY,
   parseTargetReference,
-} from '../../../../../services/model/backup-repository.ts'
-import { isLostNode } from '../../../../../services/model/node.ts'
-import { nameOf, nodeNameOf } from '../../../../../services/model/object-names.ts'
+} from '../../../../../services/backup/repository.ts'
+import { isLostNode } from '../../../../../services/node/node.ts'
+import { nameOf, nodeNameOf } from '../../../../../services/kinds/object-names.ts'
 import {
   repositoryNameOf,
   settingsVolume,
   stackSetSize,
-} from '../../../../../services/model/stack-backup.ts'
+} from '../../../../../services/backup/stack-backup.ts'
 import { repositoryOf } from '../../../../data/volumes/backup/repository.ts'
 import { backupSources } from '../../../../data/volumes/backup/sources.ts'
 import { homeNodeIds } from '../../../../data/volumes/restore/state.ts'
@@ -37,10 +37,11 @@ import {
   backedUpData,
   omissionWarnings,
 } from '../../../../workloads/stack/backup/data.ts'
+import { formerData } from '../../../../workloads/stack/backup/former-data.ts'
 import type { ControlDeps } from '../../../deps.ts'
-import { failedPrecondition } from '../../../sequence.ts'
-import type { ListedBackup } from '../choose-data.ts'
+import type { ListedBackup } from '../../../../data/volumes/restore/select/data.ts'
 import { listVolumeBackups } from '../list.ts'
+import { completeSets } from './sets.ts'
 
 /** How many earlier anonymous volumes of a slot are searched for backups on other nodes. */
 const PREDECESSORS_MAX = 3
@@ -56,9 +57,14 @@ export interface SourcedBackup extends ListedBackup {
   readonly source: Source
 }
 
+/** A volume with its backups that belong to a stack's set, newest first. */
+type ListedVolume = BackedUpVolume & { readonly backups: readonly SourcedBackup[] }
+
 export interface StackListing {
-  /** Each volume with its backups that belong to a stack's set, newest first. */
-  readonly members: readonly (BackedUpVolume & { readonly backups: readonly SourcedBackup[] })[]
+  /** The volumes that the stack backs up now. */
+  readonly members: readonly ListedVolume[]
+  /** The volumes that it no longer uses or backs up. */
+  readonly former: readonly ListedVolume[]
   /** The complete sets, newest first. Their IDs are set IDs. */
   readonly sets: readonly VolumeSnapshot[]
   readonly warnings: readonly string[]
@@ -93,66 +99,71 @@ export async function listStack(
   request: ListStackBackupsRequest,
   caller: Caller,
 ): Promise<StackListing> {
-  const { volumes, warnings } = deps.store.view(tx => {
+  const { current, earlier, otherStackIds, warnings } = deps.store.view(tx => {
     const stack = requireStack(tx, request.name)
     const from = { ...request, repository: request.repository || defaultDestination(stack) }
     const { volumes, omitted } = backedUpData(tx, stack)
-    if (volumes.length === 0)
+    const former = formerData(tx, stack, volumes)
+    if (volumes.length + former.length === 0)
       throw failedPrecondition(
         `stack ${request.name} has no local data yet; its containers must have started once`,
       )
+    // An anonymous volume loses its destination when it leaves the stack's backups.
+    const secret = findDestination(settingsVolume(stack), from.repository)?.secret ?? ''
+    const formerSources = (data: BackedUpVolume): readonly Source[] =>
+      findDestination(data.volume, from.repository)
+        ? sourcesOf(tx, data, from, true)
+        : sourcesOf(tx, data, { ...from, secret: from.secret || secret }, true)
     return {
-      volumes: volumes.map(each => ({ ...each, sources: sourcesOf(tx, each, from) })),
+      current: volumes.map(each => ({ ...each, sources: sourcesOf(tx, each, from, false) })),
+      earlier: former.map(each => ({ ...each, sources: formerSources(each) })),
+      otherStackIds: tx.list('stack').flatMap(({ id }) => (id === stack.id ? [] : id)),
       warnings: [...omissionWarnings(stack, omitted)],
     }
   })
-  const list = async (source: Source): Promise<readonly SourcedBackup[]> => {
-    const { listing, secret, holderId } = source
-    const listed = await listVolumeBackups(deps, { ...listing, secret }, caller).catch(
-      (error: unknown) => {
-        if (!isMissingRepository(error)) throw error
-        warnings.push(error.message)
-      },
-    )
-    warnings.push(...(listed?.warnings ?? []))
-    return (listed?.backups ?? [])
-      .filter(({ setId }) => stackSetSize(setId) > 0)
-      .map(backup => ({ ...backup, holderId, source }))
-  }
-  const members: StackListing['members'][number][] = []
-  for (const some of chunks(volumes, CONCURRENT_LISTINGS)) {
-    const listings = some.map(async ({ sources, ...member }) => {
-      const backups = (await Promise.all(sources.map(list))).flat()
-      return { ...member, backups: backups.toSorted((a, b) => b.atMs - a.atMs) }
+  const list = async (source: Source): Promise<ListVolumeBackupsResponse> =>
+    listVolumeBackups(deps, { ...source.listing, secret: source.secret }, caller)
+  const members = await withBackups(current, async source => {
+    const listed = await list(source).catch((error: unknown) => {
+      if (!isMissingRepository(error)) throw error
+      warnings.push(error.message)
     })
-    members.push(...(await Promise.all(listings)))
-  }
-  return { members, sets: completeSets(members), warnings }
+    warnings.push(...(listed?.warnings ?? []))
+    return listed?.backups ?? []
+  })
+  // A volume that the stack no longer uses must not prevent the restore of the others.
+  const former = await withBackups(earlier, async source => {
+    const listed = await list(source).catch((error: unknown) => {
+      if (!(error instanceof StatusError)) throw error
+      if (error.code !== 'NotFound') warnings.push(error.message)
+    })
+    // Another stack may have used the volume too.
+    return (listed?.backups ?? []).filter(
+      ({ revision }) => !otherStackIds.some(id => revision?.startsWith(`${id}.`)),
+    )
+  })
+  return { members, former, sets: completeSets({ members, former }), warnings }
 }
 
 const isMissingRepository = (error: unknown): error is StatusError => hasCode(error, 'NotFound')
 
-/**
- * A set is complete if it has as many volumes as its ID says, or if only volumes that the stack no
- * longer has are missing.
- */
-function completeSets(members: StackListing['members']): readonly VolumeSnapshot[] {
-  const all = members.flatMap(({ backups }) => [
-    ...new Map(backups.map(each => [each.setId, each])).values(),
-  ])
-  return [...Map.groupBy(all, each => each.setId)]
-    .filter(([setId, { length }]) => length >= Math.min(stackSetSize(setId), members.length))
-    .map(([setId, backups]) => {
-      const torn = backups.filter(each => each.torn)
-      const isAccepted = torn.every(each => each.tornAccepted)
-      return {
-        id: setId,
-        setId,
-        atMs: Math.max(...backups.map(({ atMs }) => atMs)),
-        ...(torn.length > 0 && { torn: true, ...(isAccepted && { tornAccepted: true }) }),
-      }
+async function withBackups(
+  volumes: readonly (BackedUpVolume & { readonly sources: readonly Source[] })[],
+  list: (source: Source) => Promise<readonly VolumeSnapshot[]>,
+): Promise<readonly ListedVolume[]> {
+  const backupsIn = async (source: Source): Promise<readonly SourcedBackup[]> =>
+    (await list(source))
+      .filter(({ setId }) => stackSetSize(setId) > 0)
+      .map(backup => ({ ...backup, holderId: source.holderId, source }))
+  const listed: ListedVolume[] = []
+  for (const some of chunks(volumes, CONCURRENT_LISTINGS)) {
+    const listings = some.map(async ({ sources, ...member }) => {
+      const backups = (await Promise.all(sources.map(backupsIn))).flat()
+      return { ...member, backups: backups.toSorted((a, b) => b.atMs - a.atMs) }
     })
-    .toSorted((a, b) => b.atMs - a.atMs)
+    listed.push(...(await Promise.all(listings)))
+  }
+  return listed
 }
 
 function defaultDestination(stack: Stack): string {
@@ -168,10 +179,11 @@ function sourcesOf(
   tx: ReadTx,
   { volume, repositoryName }: BackedUpVolume,
   request: ListStackBackupsRequest,
+  isOptional: boolean,
 ): readonly Source[] {
   if (request.repository === CLUSTER_REPOSITORY)
     return [volume, ...predecessorsOf(tx, volume, repositoryName)].flatMap(each =>
-      heldSource(tx, each, each !== volume),
+      heldSource(tx, each, isOptional || each !== volume),
     )
   const [homeId = ''] = homeNodeIds(volume)
   const node = isLostNode(tx.get('node', homeId)) ? request.node : homeId

@@ -1,4 +1,5 @@
-// Begins one restore of all volumes of a stack's backup set, on whichever nodes they are now.
+// Begins one restore of all volumes of a stack, on whichever nodes they are now, from a backup set
+// of that stack or of another one.
 import type {
   RestoreStackRequest,
   RestoreStackResponse,
@@ -6,31 +7,39 @@ import type {
 } from '../../../../../proto/index.ts'
 import type { Caller } from '../../../../../proto/service.ts'
 import { REPOSITORY_TIMEOUT_MS } from '../../../../../proto/timeouts.ts'
+import { failedPrecondition, StatusError } from '../../../../../runtime/errors.ts'
 import { newId } from '../../../../../runtime/random.ts'
 import { redact } from '../../../../../services/kinds/redact.ts'
-import { inconsistencyText } from '../../../../../services/model/inconsistent-backup.ts'
-import { isLostNode } from '../../../../../services/model/node.ts'
-import { userOf } from '../../../../access/principal.ts'
+import { inconsistencyText } from '../../../../../services/backup/inconsistent.ts'
+import { isLostNode } from '../../../../../services/node/node.ts'
+import { stackRestoreCommand } from '../../../../../services/backup/restore-command.ts'
+import { type Principal, userOf } from '../../../../access/principal.ts'
+import { requirePermission } from '../../../../access/require.ts'
 import { needsForce } from '../../../../data/risks.ts'
 import { beginRestore, type RestorePlan } from '../../../../data/volumes/restore/begin.ts'
 import { homeNodeId } from '../../../../data/volumes/restore/state.ts'
 import type { ReadTx, Tx } from '../../../../state/store/types.ts'
 import { restoreSettingsWarnings } from '../../../../data/volumes/used-with.ts'
-import { backedUpData } from '../../../../workloads/stack/backup/data.ts'
+import { copyWarnings } from '../../../../relocation/restore/copy.ts'
+import { requireSeparateData } from '../../../../workloads/stack/backup/separate-data.ts'
 import { setAsideObstacle } from '../../../../workloads/stack/undo/begin.ts'
 import type { ControlDeps } from '../../../deps.ts'
-import { checkedPlanToken } from '../../../../../services/model/plan-token.ts'
-import { failedPrecondition } from '../../../sequence.ts'
+import { checkedPlanToken } from '../../../../../services/stack/plan-token.ts'
 import { inDryRun } from '../../../stack/dry-run.ts'
 import { dataFacts, stackVersion } from '../../../stack/plan-facts.ts'
-import { authorizeRestore } from '../access.ts'
-import { wrongOwners } from '../check-selected.ts'
-import { restoredData } from '../choose-data.ts'
+import { authorizeRestore } from '../../../../data/volumes/backup/access.ts'
+import { wrongOwners } from '../../../../data/volumes/restore/select/check.ts'
+import { restoredData } from '../../../../data/volumes/restore/select/data.ts'
 import { checkContainers } from '../restore.ts'
-import { otherNode, requireCapable, requireStopped } from '../restore-in-place.ts'
+import {
+  otherNode,
+  requireCapable,
+  requireStopped,
+} from '../../../../relocation/restore/in-place.ts'
 import { chooseSet } from './choose.ts'
-import { listStack, requireStack, type SourcedBackup } from './list.ts'
-import { describeRestore } from './plan.ts'
+import { listStack, requireStack } from './list.ts'
+import { restoreTargets, type StackRestoreTarget } from './targets.ts'
+import { describeRestore } from '../../../../workloads/stack/backup/restore-plan.ts'
 import { checkSpace } from '../../space.ts'
 
 /** @throws StatusError NotFound, or FailedPrecondition if the restore is unsafe or cannot succeed */
@@ -40,60 +49,58 @@ export async function restoreStack(
   caller: Caller,
 ): Promise<RestoreStackResponse> {
   const { name, force, discard = false } = request
+  const source = request.source || name
   const deadlineMs = deps.clock.monotonic() + REPOSITORY_TIMEOUT_MS
-  const listing = await listStack(deps, request, caller)
+  deps.store.view(tx => checkSource(tx, request, userOf(tx, caller, deps.clock.now())))
+  const listing = await listStack(deps, { ...request, name: source }, caller)
   const set = chooseSet(request, listing)
-  const backups = new Map<string, SourcedBackup>()
   const notes = [...listing.warnings, ...(set.torn ? [inconsistencyText(set, listing.sets)] : [])]
-  for (const member of listing.members) {
-    const backup = member.backups.find(({ setId }) => setId === set.id)
-    if (!backup) continue
-    backups.set(member.volume.id, backup)
-    notes.push(...(await checkContainers(deps, member.volume, force)))
-  }
+  for (const { volume } of deps.store.view(tx => restoreTargets(tx, request, listing, set)).targets)
+    notes.push(...(await checkContainers(deps, volume, force)))
   const [id, nowMs] = [newId(deps.random), deps.clock.now()]
   const begin = (tx: Tx): RestoreStackResponse => {
     const stack = requireStack(tx, name)
     const version = stackVersion(tx, name)
     const obstacle = discard ? '' : setAsideObstacle(stack)
     if (obstacle !== '') throw failedPrecondition(`cannot restore stack ${name}: ${obstacle}`)
-    const members = storedVolumes(tx, name, new Set(backups.keys()))
-    const nodeIds = destinations(tx, members, request, nowMs)
     const user = userOf(tx, caller, nowMs)
-    const planOf = (volume: Volume): Partial<RestorePlan> => {
-      const backup = backups.get(volume.id) as SourcedBackup
-      const { id: snapshot, holderId, source } = backup
-      authorizeRestore(tx, user, volume, source.repository)
-      const data = restoredData({ snapshot }, snapshot, [backup], id)
-      const snapshots = new Map([[volume.id, { snapshot, holderId, ...data }]])
-      return { toNodeId: nodeIds.get(homeNodeId(volume)) ?? '', source, origin: source, snapshots }
-    }
+    checkSource(tx, request, user)
+    const { targets, mapping, warnings } = restoreTargets(tx, request, listing, set)
+    const targetOf = (volume: Volume): StackRestoreTarget =>
+      targets.find(each => each.volume.id === volume.id) as StackRestoreTarget
+    const members = targets.map(({ volume }) => storedVolume(tx, volume))
+    const nodeIds = destinations(tx, members, request, nowMs)
+    const planOf = (volume: Volume): Partial<RestorePlan> => ({
+      ...authorizedBackup(tx, user, { ...targetOf(volume), volume }, id),
+      toNodeId: nodeIds.get(homeNodeId(volume)) ?? '',
+    })
     // A group has nothing to spare, because all of its members go back to one instant.
     const plan = { id, nowMs, toNodeId: '', ignoresGroup: true, stack: name, discard }
-    const begun = beginRestore(tx, members, { ...plan, reason: `backup of stack ${name}` }, planOf)
-    const owners = begun.flatMap(each => wrongOwners(tx, each, backups.get(each.id), {}))
-    const all = owners.map(({ text }) => text)
-    if (all.length > 0 && !force)
-      throw needsForce(
-        all.join('\n'),
-        `skein stack restore --force --snapshot ${set.id.slice(0, 8)} ${name}`,
-      )
-    const mayView = (other: string): boolean => deps.permits?.('view', other) ?? true
-    const changes = begun.flatMap(each =>
-      restoreSettingsWarnings(tx, each, backups.get(each.id)?.revision, mayView),
-    )
-    const described = describeRestore(tx, stack, members, {
-      takenAtMs: set.atMs,
-      setAsideId: discard ? '' : id,
+    const reason = `backup of stack ${source}`
+    const begun = beginRestore(tx, members, { ...plan, reason }, planOf)
+    const owners = begun.flatMap(each => {
+      const { backup, original } = targetOf(each)
+      return wrongOwners(tx, each, backup, { source: original }).map(({ text }) => text)
     })
+    if (owners.length > 0 && !force)
+      throw needsForce(owners.join('\n'), stackRestoreCommand({ ...request, force: true }, set.id))
+    const mayView = (other: string): boolean => deps.permits?.('view', other) ?? true
+    const changes = begun.flatMap(each => [
+      ...restoreSettingsWarnings(tx, each, targetOf(each).backup.revision, mayView),
+      ...copyWarnings(tx, targetOf(each).original, each, () => 'use --from another destination'),
+    ])
+    const times = { takenAtMs: set.atMs, setAsideId: discard ? '' : id }
+    const described = describeRestore(tx, stack, members, times, mapping !== undefined)
     const lost = [...nodeIds].filter(([from, to]) => from !== to).map(([from]) => from)
     const facts = [version, set.id, discard, dataFacts(described.plan), lost.toSorted()]
+    const pairs = Object.entries(mapping?.origins ?? {}).map(pair => pair.join(' '))
     return {
       ...described,
-      planToken: checkedPlanToken(request, `stack ${name}`, facts),
+      ...(mapping && { mapping }),
+      planToken: checkedPlanToken(request, `stack ${name}`, [...facts, ...pairs.toSorted()]),
       volumes: begun,
       backup: set,
-      warnings: [...new Set([...notes, ...all, ...changes])],
+      warnings: [...new Set([...notes, ...warnings, ...owners, ...changes])],
     }
   }
   const response = await (request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin))
@@ -106,17 +113,43 @@ export async function restoreStack(
   }
 }
 
-/** Returns the volumes with these IDs. Anonymous ones get an object if they have none. */
-function storedVolumes(tx: Tx, stack: string, ids: ReadonlySet<string>): readonly Volume[] {
-  const volumes = backedUpData(tx, requireStack(tx, stack))
-    .volumes.map(({ volume }) => volume)
-    .filter(({ id }) => ids.has(id))
-  if (volumes.length < ids.size)
-    throw failedPrecondition(
-      `the volumes of stack ${stack} have just changed; run the command again`,
-    )
-  for (const volume of volumes) if (!volume.meta) tx.create('volume', volume)
-  return volumes.map(volume => tx.get('volume', volume.id) ?? volume)
+/** A restore from another stack's backup requires the `deploy` permission on both stacks. */
+function checkSource(
+  tx: ReadTx,
+  { name, source }: RestoreStackRequest,
+  user: Principal | undefined,
+): void {
+  if (!source) return
+  if (source === name)
+    throw new StatusError('InvalidArgument', `stack ${name} cannot be copied into itself`)
+  for (const stack of [source, name]) {
+    if (user) requirePermission(user, 'deploy', stack, `stack ${stack}`)
+    requireStack(tx, stack)
+  }
+  requireSeparateData(tx, source, name)
+}
+
+/** An anonymous volume gets an object if it has none. */
+function storedVolume(tx: Tx, volume: Volume): Volume {
+  if (!volume.meta) tx.create('volume', volume)
+  return tx.get('volume', volume.id) ?? volume
+}
+
+function authorizedBackup(
+  tx: ReadTx,
+  user: Principal | undefined,
+  { volume, backup, original }: StackRestoreTarget,
+  newDataId: string,
+): Pick<RestorePlan, 'source' | 'origin' | 'snapshots'> {
+  const { id: snapshot, holderId, source } = backup
+  authorizeRestore(tx, user, volume, source.repository)
+  if (original) authorizeRestore(tx, user, original, source.repository)
+  // See copyRequest() for the identity of another volume's data.
+  const data = original
+    ? { dataId: original.id }
+    : restoredData({ snapshot }, snapshot, [backup], newDataId)
+  const snapshots = new Map([[volume.id, { snapshot, holderId, ...data }]])
+  return { source, origin: source, snapshots }
 }
 
 /** Returns the node to restore on for each node that has data. A lost node's volumes stay together. */

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { Store } from '../../../../../manager/state/store/types.ts'
 import type { Task } from '../../../../../proto/index.ts'
-import { containerName } from '../../../../../services/model/task.ts'
+import { containerName } from '../../../../../services/task/task.ts'
 import { BIND_OPTIONS, ENGINE_VOLUMES, FOREIGN_MARK } from './scene.ts'
 
 export interface Received {

@@ -35,6 +35,7 @@ export function examples(name: string): Readonly<Record<string, Json>> {
       spec: { annotations: { name: 'shop' }, url: 'https://git.test/shop.git', roles: ['shop'] },
     },
     LocatePathsRequest: { stack },
+    PlanPromotionRequest: { ...stack, imagesFrom: 'bank' },
     PutBundleRequest: { name: 'shop', index: bytes('x'.repeat(32)) },
     RollBackStackRequest: { revision: 1 },
     PinRevisionRequest: { number: 1 },

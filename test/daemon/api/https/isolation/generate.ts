@@ -2,7 +2,7 @@
 // changes one planned field and sometimes a few random fields.
 import type { ReadTx } from '../../../../../manager/state/store/types.ts'
 import { randomBelow, type Random } from '../../../../../runtime/random.ts'
-import { containerName } from '../../../../../services/model/task.ts'
+import { containerName } from '../../../../../services/task/task.ts'
 import type { TestCluster } from './cluster.ts'
 import { containerId, execId } from './engine.ts'
 import { examples, type Json } from './examples.ts'

@@ -1,13 +1,13 @@
 // Decides whether the role under test has accessed a host, another stack or a hidden value. The
 // oracle inspects only effects: the store, what agents would send to engines, what engines
-// received, and responses. It must not import manager/access or services/fields.
-import { runBody } from '../../../../../agent/containers/body.ts'
+// received, and responses. It must not import manager/access or services/permissions.
+import { runBody } from '../../../../../agent/standalone/body.ts'
 import { createBody } from '../../../../../agent/executor/docker/convert.ts'
 import { KINDS } from '../../../../../services/kinds/descriptors.ts'
 import type { Kind } from '../../../../../manager/state/store/types.ts'
 import { make } from '../../../../../proto/codec.ts'
 import { type Service, type Task, v1 } from '../../../../../proto/index.ts'
-import { containerName } from '../../../../../services/model/task.ts'
+import { containerName } from '../../../../../services/task/task.ts'
 import { expandTask } from '../../../../../services/template/expand.ts'
 import { aNode } from '../../../../manager/world.ts'
 import { type TestCluster, textOf } from './cluster.ts'
