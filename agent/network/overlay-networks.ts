@@ -4,7 +4,6 @@ import { nextEvent } from '../../runtime/deadline.ts'
 import type {
   EncryptionStep,
   NetworkAnswer,
-  NetworkAttachment,
   NetworkQuestion,
   Task,
   TunnelCheck,
@@ -14,24 +13,27 @@ import { StatusError, messageOf } from '../../runtime/errors.ts'
 import { Loop } from '../../runtime/loop.ts'
 import type { Random } from '../../runtime/random.ts'
 import { SharedCalls } from '../../runtime/shared-calls.ts'
-import { macOf } from '../../services/net/ip.ts'
 import { relayedPorts } from './plan/balance.ts'
 import { AliasKeeper } from './containers/alias-keeper.ts'
-import { type ResolvConf, taskResolvConf } from './dns/resolv-conf.ts'
+import {
+  existInEngine,
+  resolveAttachments,
+  type ResolvedAttachment,
+  taskNetworking,
+  waitReason,
+} from './attachments.ts'
 import { handleNetworkRequest } from './doctor/doctor.ts'
 import { checkTunnel, withCheckedPeers } from './doctor/tunnel.ts'
 import type { EngineNetwork } from './engine-network.ts'
 import type { HostFirewall } from './host-firewall/host-firewall.ts'
-import { DRIFT_CHECK_MS, NetworkPass, type PassDeps } from './pass.ts'
+import type { PassDeps } from './full-pass.ts'
+import { DRIFT_CHECK_MS, NetworkPass } from './pass.ts'
 import type { PassResult } from './pass-result.ts'
 import { LinkWatch } from './doctor/link-watch.ts'
 import { newlyStranded, type SendSyn, StrandedConnections } from './paths/stranded.ts'
 import { UdpFlows } from './paths/udp-flows.ts'
-import { gatewayOf, type NetworkPlan } from './plan/plan.ts'
 import { Repairs } from './repairs.ts'
-import { requireSealedTask } from './sealed/seals.ts'
 import { movedAddresses } from '../tables/changes.ts'
-import { subnetOf, type SubnetPlan } from './plan/subnets.ts'
 import {
   type NetworkState,
   type NodeNetworks,
@@ -40,7 +42,6 @@ import {
   NO_NETWORKING,
 } from './types.ts'
 import { meshMembers } from '../../services/net/ingress.ts'
-import { NETWORK_ID_LABEL } from '../../services/net/label.ts'
 import { LastingProblems, type NetworkProblem } from './lasting-problems.ts'
 
 const DEBOUNCE_MS = 10
@@ -59,14 +60,6 @@ export interface OverlayNetworksDeps extends Omit<PassDeps, 'repairs'> {
   readonly sendSyn: SendSyn
   /** Called when the problems in `applied()`, or `encryptionSteps()`, have changed. */
   readonly problemsChanged?: () => void
-}
-
-/** A task's network attachment, resolved to its planned network, subnet and engine network. */
-interface ResolvedAttachment {
-  readonly attachment: NetworkAttachment
-  readonly plan: NetworkPlan
-  readonly subnet: SubnetPlan
-  readonly engineNetwork: string
 }
 
 /**
@@ -174,9 +167,11 @@ export class OverlayNetworks implements NodeNetworks {
     const generation = this.#generation
     for (;;) {
       if (this.#stopped) throw new StatusError('Cancelled', 'the agent is stopping')
-      const ready = this.#readyNetworks(wanted, generation)
+      const done = this.#done
+      const ready =
+        done && done.generation >= generation ? resolveAttachments(wanted, done.result) : undefined
       if (ready !== undefined && (await this.#engineHas(ready)))
-        return this.#networking(task, ready, await this.#deps.dns.host())
+        return taskNetworking(task, ready, this.#state, await this.#deps.dns.host())
       const leftMs = untilMs - clock.monotonic()
       if (leftMs <= 0) throw this.#unready(task, timeoutMs)
       if (ready !== undefined) this.#requestFullPass()
@@ -345,74 +340,16 @@ export class OverlayNetworks implements NodeNetworks {
   }
 
   /**
-   * @returns undefined if any of the networks is not ready yet
-   * @throws StatusError if the node rejected one of the networks
-   */
-  #readyNetworks(
-    wanted: readonly NetworkAttachment[],
-    generation: number,
-  ): readonly ResolvedAttachment[] | undefined {
-    if (this.#done === undefined || this.#done.generation < generation) return undefined
-    const ready: ResolvedAttachment[] = []
-    for (const attachment of wanted) {
-      const rejection = this.#done.result.refused.get(attachment.networkId)
-      if (rejection !== undefined) throw rejection
-      const network = this.#done.result.ready.get(attachment.networkId)
-      const subnet = network && subnetOf(network.plan, attachment.address)
-      const engineNetwork = network?.engineNetworks.get(subnet?.subnet ?? '')
-      if (network !== undefined && subnet !== undefined && engineNetwork !== undefined)
-        ready.push({ attachment, plan: network.plan, subnet, engineNetwork })
-    }
-    return ready.length === wanted.length ? ready : undefined
-  }
-
-  /**
    * Checks that the networks still exist in the engine. A user may have removed or pruned them,
    * which must not cause the container to fail.
    */
   async #engineHas(ready: readonly ResolvedAttachment[]): Promise<boolean> {
     try {
       const present = await this.#listings.run('networks', () => this.#deps.engine.list())
-      return ready.every(({ plan, engineNetwork }) =>
-        present.some(
-          have => have.name === engineNetwork && have.labels[NETWORK_ID_LABEL] === plan.id,
-        ),
-      )
+      return existInEngine(ready, present)
     } catch {
       // The next reconciliation pass lists the networks again and reports the error.
       return false
-    }
-  }
-
-  #networking(task: Task, ready: readonly ResolvedAttachment[], host: ResolvConf): TaskNetworking {
-    requireSealedTask(
-      task,
-      ready.map(({ plan }) => plan),
-    )
-    // The ingress network comes first, because the first network provides the container's default
-    // route.
-    const ordered = ready.toSorted((a, b) => Number(!a.plan.ingress) - Number(!b.plan.ingress))
-    const attachments = ordered.map(({ attachment, engineNetwork, plan }) => {
-      const { networkId, address, ipv6Address, mac } = attachment
-      const driverOptions = task.spec?.networks.find(n => n.target === networkId)?.driverOptions
-      return {
-        networkId,
-        engineNetwork,
-        address,
-        mac: mac === '' ? macOf(address) : mac,
-        ...(plan.ipv6 !== undefined && ipv6Address !== '' && { ipv6Address }),
-        ...(driverOptions && { driverOptions }),
-      }
-    })
-    // The ingress network has no DNS. A task that is not on any other network uses the engine's
-    // resolver.
-    const first = ready.find(({ plan }) => plan.ingress === undefined)
-    const table = first && this.#state?.networks.get(first.plan.id)
-    if (first === undefined || table === undefined) return { ...NO_NETWORKING, attachments }
-    return {
-      attachments,
-      dns: [first.subnet.gateway],
-      resolvConf: taskResolvConf(table, first.subnet.gateway, host, task.spec?.container?.dns),
     }
   }
 
@@ -422,22 +359,11 @@ export class OverlayNetworks implements NodeNetworks {
       const failed = this.#done?.result.failed.get(id)
       if (failed !== undefined) return failed
     }
+    const reason = this.#failure ?? waitReason(ids, this.#state, this.#deps.nodeName)
     return new StatusError(
       'DeadlineExceeded',
-      `networks of task ${task.id} were not ready within ${timeoutMs} ms: ${this.#reason(ids)}`,
+      `networks of task ${task.id} were not ready within ${timeoutMs} ms: ${reason}`,
     )
-  }
-
-  #reason(ids: readonly string[]): string {
-    if (this.#failure !== undefined) return this.#failure
-    for (const id of ids) {
-      const table = this.#state?.networks.get(id)
-      if (table === undefined)
-        return `the managers have not sent network ${id} to node ${this.#deps.nodeName}`
-      if (gatewayOf(table, this.#state?.nodeId ?? '') === undefined)
-        return `network ${table.name} has no gateway address for node ${this.#deps.nodeName} yet`
-    }
-    return 'the kernel is still being programmed'
   }
 
   /**
