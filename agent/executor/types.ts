@@ -44,6 +44,10 @@ export interface Observation {
   readonly anonymousVolumes?: Readonly<Record<string, string>>
   /** True if those volumes must be kept even though the managers have not requested it. */
   readonly hasVolumeData?: boolean
+  /** For a job's task: the anonymous volumes that no slot keeps, which are not among the above. */
+  readonly ownVolumes?: Readonly<Record<string, string>>
+  /** Those of `ownVolumes` that are set aside. Set once the container has exited, if it has any. */
+  readonly output?: Readonly<Record<string, string>>
   /** See AnonymousVolumes.are_empty. */
   readonly areVolumesEmpty?: boolean
   /**

@@ -30,6 +30,7 @@ import { CrashLoopDetector } from './crash-loop.ts'
 import { DiskWatch, recordDisks, removeDiskRecord } from './disks.ts'
 import { laterNetworks } from './endpoints.ts'
 import { filesToCopy, provideWritableCopy, sharedCopies, withCopiedFiles } from './host-files.ts'
+import { withInheritedMounts } from './inherited-volumes.ts'
 import { repeatUploads } from './uploads.ts'
 import { lostLeaseFile, restoreLeaseFile, writeLeaseFile } from './lease-file.ts'
 import { OutdatedCheck } from './outdated.ts'
@@ -184,7 +185,8 @@ export class ContainerController implements Controller {
     const lease = await writeLeaseFile(this.#deps.files, task).catch(failAs('mount'))
     const added = [...files.slice(0, resolv.length), ...lease]
     const context = { clusterId, networking, files: added, apiVersion }
-    const body = withCopiedFiles(runBody(task, context), [...files.slice(resolv.length), ...kept])
+    const request = await withInheritedMounts(adapter, task, runBody(task, context))
+    const body = withCopiedFiles(request, [...files.slice(resolv.length), ...kept])
     requireNativeSubpaths(body, apiVersion)
     for (const volume of task.volumes)
       await adapter.createVolume(createdVolumeBody(volume)).catch(failAs('mount'))

@@ -1,6 +1,6 @@
-import { type AnonymousVolumes, RestartCondition, type Task, TaskState } from '../../proto/index.ts'
+import { type AnonymousVolumes, type Task, TaskState } from '../../proto/index.ts'
 import type { Observation } from '../executor/types.ts'
-import { isStepTask } from '../../services/release/pre-start.ts'
+import { borrowsVolumes } from '../executor/docker/anonymous-volumes.ts'
 import { isTerminal, observedState } from '../../services/task/task.ts'
 
 /**
@@ -9,30 +9,28 @@ import { isTerminal, observedState } from '../../services/task/task.ts'
  */
 export function volumeReport(task: Task, seen: Observation): AnonymousVolumes | null {
   const names = keptNames(task, seen)
-  return names ? { names, ...(seen.areVolumesEmpty && { areEmpty: true }) } : null
+  const output = task.status?.anonymousVolumes?.output ?? (seen.output && { names: seen.output })
+  if (!names && !output) return null
+  return {
+    names: names ?? {},
+    ...(seen.areVolumesEmpty && { areEmpty: true }),
+    ...(output && { output }),
+  }
 }
 
 function keptNames(task: Task, seen: Observation): AnonymousVolumes['names'] | undefined {
   const { status, storage, engine } = task
   if (status?.anonymousVolumes) return status.anonymousVolumes.names
   if (engine) return seen.anonymousVolumes
-  if (task.keepsOutput && isRetriedWithoutLimit(task, seen)) return undefined
   const hasStarted = seen.phase === 'running' || seen.phase === 'exited'
   const isKept = storage?.keepsVolumes || seen.hasVolumeData
   return isKept && hasStarted ? (seen.anonymousVolumes ?? {}) : undefined
 }
 
-/** Whether a job's task has failed, and further attempts may follow without end. */
-function isRetriedWithoutLimit(task: Task, { exitCode }: Observation): boolean {
-  const { condition, maxAttempts } = task.spec?.restart ?? {}
-  if (exitCode === 0 || condition === RestartCondition.NONE) return false
-  if (maxAttempts || task.isMigration) return false
-  return task.desiredState <= TaskState.COMPLETE || observedState(task) === TaskState.FAILED
-}
-
 /** Whether a report is due. A starting task without volumes reports with its next state. */
 export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
   const reported = task.status?.anonymousVolumes
+  if (seen.output && !reported?.output) return true
   if (reported)
     return !isTerminal(observedState(task)) && !reported.areEmpty !== !seen.areVolumesEmpty
   if (!volumeReport(task, seen)) return false
@@ -41,7 +39,7 @@ export function hasUnreportedVolumes(task: Task, seen: Observation): boolean {
 
 /** Whether the task's container must be removed without its anonymous volumes. */
 export function leavesVolumes(task: Task, seen: Observation): boolean {
-  // A step mounts its service's volumes by name, so they survive in any case.
-  if (isStepTask(task)) return false
-  return Object.keys(volumeReport(task, seen)?.names ?? {}).length > 0
+  const { names = {}, output } = volumeReport(task, seen) ?? {}
+  // Volumes that are mounted by name survive in any case.
+  return borrowsVolumes(task) ? Boolean(output) : Object.keys(names).length > 0
 }

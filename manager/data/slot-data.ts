@@ -16,7 +16,7 @@ import { claimedPaths, mountedVolumes, preferredPaths } from '../../services/dat
 import { hasExclusiveVolume } from '../../services/data/fencing.ts'
 import { inheritsVolumes, isPreferredTarget } from '../../services/data/kept-volumes.ts'
 import { isLostNode } from '../../services/node/node.ts'
-import { byAge, isStandalone } from '../../services/task/task.ts'
+import { byAge } from '../../services/task/task.ts'
 import type { ReadTx } from '../state/store/types.ts'
 import { isPortable } from './paths/home.ts'
 
@@ -40,11 +40,10 @@ export function awaitedTargets(
   { nodeId, volumes, areEmpty }: Pick<SlotVolumes, 'nodeId' | 'volumes' | 'areEmpty'>,
   volumeOf: (name: string) => Volume | undefined,
 ): readonly string[] {
-  // An exclusive volume and a failover policy declare that the task is to run elsewhere. A restore
-  // does so only for a standalone container, which it says that it recreates.
+  // An exclusive volume and a failover policy declare that the task is to run elsewhere.
   const hasLeft = ({ name }: { readonly name: string }): boolean => {
     const { lastMove, copies = [], failover } = volumeOf(name) ?? {}
-    if (!failover && !isStandalone(task)) return false
+    if (!failover) return false
     const isHome = copies.some(copy => copy.nodeId === nodeId && !copy.unclaimed)
     return lastMove?.fromNodeId === nodeId && lastMove.error === '' && !isHome
   }

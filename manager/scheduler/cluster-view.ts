@@ -29,6 +29,7 @@ import { TrialLimits } from './priority/trial-limits.ts'
 import { isDrill } from '../../services/node/drill.ts'
 import { hasReplicas } from '../data/unfenced.ts'
 import { DrainingNodes } from './filters/draining.ts'
+import { JobOutputs } from './filters/job-output.ts'
 
 /**
  * The scheduler's cached view of the cluster. It is updated incrementally from store changes, so
@@ -47,6 +48,7 @@ export class ClusterView {
   readonly claims = new GroupClaims()
   readonly places = new HeldPlaces(this)
   readonly draining = new DrainingNodes()
+  readonly outputs = new JobOutputs()
   readonly trials = new TrialLimits()
   /** The priorities that are not 0, by service ID. */
   readonly priorities = new Map<string, number>()
@@ -93,6 +95,7 @@ export class ClusterView {
     this.volumes.clear()
     this.paths.reset(tx)
     this.draining.reset(tx.list('node'))
+    this.outputs.reset(tx.list('volume'))
     this.exclusiveVolumes.clear()
     this.links.clear()
     this.volumeKeepers.clear()
@@ -127,6 +130,7 @@ export class ClusterView {
       else this.networks.delete(id)
     } else if (change.kind === 'volume') {
       this.volumes.putVolume(id, change.after)
+      this.outputs.put(change.before, change.after)
       if (change.before?.move && !change.after?.move) this.claims.clear()
     } else if (change.kind === 'role') {
       this.#index.putRole(id, change.after)
@@ -282,9 +286,14 @@ export class ClusterView {
     return this.places.lend([task], () => this.slots.vacate([task], work))
   }
 
+  /** Whether a filter that shapeKey() does not cover applies to the task's whole service. */
+  isRestricted(task: Task): boolean {
+    return Boolean(this.trials.of(task) ?? this.draining.filter(task) ?? this.outputs.filter(task))
+  }
+
   /** Whether the task may fit on other nodes than the tasks of the same shape (see shapeKey). */
   differsFromShape(task: Task): boolean {
-    const own = this.places.of(task) ?? this.trials.of(task) ?? this.draining.filter(task)
+    const own = this.places.of(task) ?? this.isRestricted(task)
     const isJoined = this.links.joinersOf(task.serviceName).length > 0
     return Boolean(own) || isJoined || this.slots.hasOwnRoom(task)
   }

@@ -102,7 +102,7 @@ function placeInOrder(
       take({ assigned: [], unplaced: group })
     else {
       const result = placeReplicas(group, view, options)
-      if (result.unplaced.length > 0 && !view.trials.of(first) && !view.draining.filter(first))
+      if (result.unplaced.length > 0 && !view.isRestricted(first))
         full.add(shapeKey(first, view.networks))
       take(result)
     }

@@ -1,6 +1,7 @@
 import { SetMap } from '../../runtime/collections.ts'
 import { type Task, TaskState } from '../../proto/index.ts'
 import { isJoinable, joinedService } from '../../services/service/joined.ts'
+import { producerOf } from '../../services/data/job-output.ts'
 import { isDesired, observedState } from '../../services/task/task.ts'
 import { demandOf } from '../../services/resource/demand.ts'
 import { NO_RESOURCES } from '../../services/resource/resource.ts'
@@ -149,6 +150,8 @@ export class PendingQueue {
     if (change.kind === 'network') this.#wakeOnNetworks([id])
     else
       for (const { nodeId, missing } of change.before?.marks ?? []) if (missing) this.freed(nodeId)
+    if (change.kind === 'volume' && change.before && !change.after && producerOf(change.before))
+      for (const lot of this.#byNode.values()) this.#wakeLot(lot)
     this.#wakeLot(this.#alone)
     return this.#awake.size > 0
   }

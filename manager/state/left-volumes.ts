@@ -1,5 +1,5 @@
-// Sets aside the anonymous volumes that a replaced task or container, or a removed service, leaves
-// on its node.
+// Sets aside the anonymous volumes that a replaced task or container, a job's task or a removed
+// service leaves on its node.
 // @see docs/design/volumes.md#anonymous-volumes
 import { make } from '../../proto/codec.ts'
 import { type Service, type Task, v1 } from '../../proto/index.ts'
@@ -96,7 +96,12 @@ function volumesLeftBy(
  * is cut off may write to volumes that it has reported as empty.
  */
 export function settleLeftVolumes(tx: Tx, before: Task, task: Task, nowMs: number): void {
-  const { names, areEmpty } = task.status?.anonymousVolumes ?? {}
+  const { names, areEmpty, output } = task.status?.anonymousVolumes ?? {}
+  if (output && task.keepsOutput && !before.status?.anonymousVolumes?.output) {
+    const left = { nodeId: task.nodeId, volumes: output.names }
+    setAsideLeftVolumes(tx, task, left, nowMs, 'left by a job')
+  }
+  if (isStandalone(task) && !before.status?.anonymousVolumes) unlistInheritedVolumes(tx, task)
   if (!names || !isTerminal(observedState(task))) return
   if (isTerminal(observedState(before)) && before.status?.anonymousVolumes) return
   for (const [target, name] of Object.entries(names)) {
@@ -105,22 +110,24 @@ export function settleLeftVolumes(tx: Tx, before: Task, task: Task, nowMs: numbe
     if (areEmpty && !isPreferredTarget(task.spec, target)) {
       if (known && !known.backup && setAsideFrom(known) === originOf(task, target))
         tx.delete('volume', known.id)
-    } else if (isJobOutput(task, target, name))
-      setAsideLeftVolumes(tx, task, left, nowMs, 'left by a job')
-    else if (isAbandoned(tx, task, name)) setAsideLeftVolumes(tx, task, left, nowMs)
+    } else if (isAbandoned(tx, task, name)) setAsideLeftVolumes(tx, task, left, nowMs)
   }
 }
 
-/** A one-off command also mounts the volumes of its service's slot, which remain in use. */
-function isJobOutput({ keepsOutput, storage }: Task, target: string, name: string): boolean {
-  return keepsOutput && storage?.inheritedVolumes[target] !== name
+/** The volumes of a replaced container are set aside only until its replacement mounts them. */
+function unlistInheritedVolumes(tx: Tx, { status, storage }: Task): void {
+  for (const [target, name] of Object.entries(status?.anonymousVolumes?.names ?? {})) {
+    const [known] = storage?.inheritedVolumes[target] === name ? tx.byName('volume', name) : []
+    if (known && setAsideFrom(known) && !known.backup) tx.delete('volume', known.id)
+  }
 }
 
 /** Whether the task's slot or container now has other volumes. */
 function isAbandoned(tx: ReadTx, task: Task, name: string): boolean {
   if (isStandalone(task)) {
     const { taskId = task.id } = tx.get('container', task.containerWorkloadId) ?? {}
-    return taskId !== task.id
+    const mounted = tx.get('task', taskId)?.status?.anonymousVolumes?.names ?? {}
+    return taskId !== task.id && !Object.values(mounted).includes(name)
   }
   const slots = tx.get('service', task.serviceId)?.keptVolumes?.slots ?? []
   return (

@@ -11,7 +11,6 @@ import {
   VolumeLocality,
 } from '../../proto/index.ts'
 import { normalPath } from './host-path.ts'
-import { isJob } from '../service/service.ts'
 import { isSameSlot, isTerminal, observedState } from '../task/task.ts'
 
 const SCRATCH = /^\/(?:(?:var\/)?(?:tmp|run(?:\/.*)?)|var\/cache\/nginx)$/
@@ -115,23 +114,16 @@ export function hasKeptVolumes(service: Service): boolean {
   return service.keptVolumes?.slots.some(slot => keptVolumesOf(service, slot)) ?? false
 }
 
-/**
- * Whether the service is a job whose anonymous volumes are set aside. Only users start its runs,
- * whereas those of a schedule would fill the disk. A `pre_start` step uses its service's volumes.
- */
-export function keepsJobOutput({ spec, rollout }: Service): boolean {
-  return spec !== null && isJob(spec) && !spec.schedule && !rollout?.borrowed
-}
-
 export function inheritsVolumes({ storage }: Task): boolean {
   return Object.keys(storage?.inheritedVolumes ?? {}).length > 0
 }
 
-/** Whether the task has finished, and `docker rm -v` of its container deletes no kept volume. */
+/** Whether the task has finished, and `docker rm -v` of its container deletes no kept data. */
 export function isDisposable(task: Task): boolean {
   const reported = Object.entries(task.status?.anonymousVolumes?.names ?? {})
   return (
     isTerminal(observedState(task)) &&
+    !task.status?.anonymousVolumes?.output &&
     reported.every(([target, name]) => task.storage?.inheritedVolumes[target] === name)
   )
 }

@@ -9,6 +9,6 @@ export const ONE_OFF_SOURCE = message<P.OneOffSource>({
 })
 
 export const ONE_OFF = message<P.OneOff>({
-  ...status('slot nodeId anonymousVolumes detached released timeoutMs'),
+  ...status('slot nodeId anonymousVolumes detached released timeoutMs discardsOutput'),
   source: ONE_OFF_SOURCE,
 })

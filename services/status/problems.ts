@@ -9,7 +9,7 @@ import { byId } from '../../runtime/collections.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import type { StoreTables } from '../kinds/tables.ts'
 import { recreateCommand, stacksOfLabels } from '../project/compose-project.ts'
-import { displayName, nodeName } from '../kinds/object-names.ts'
+import { displayName, nameOf, nodeName } from '../kinds/object-names.ts'
 import {
   type BackupGap,
   backupFindings,
@@ -26,7 +26,8 @@ import { keptPortFinding } from './handovers.ts'
 import { type NewerData, newerDataFinding, newerDataText } from './migrations.ts'
 import { nodeFindings } from './nodes.ts'
 import { type Finding, type Problem, problemOf, type StatusState } from './problem.ts'
-import { setAsideFinding } from './set-aside.ts'
+import { producerOf } from '../data/job-output.ts'
+import { jobOutputFindings, setAsideFinding } from './set-aside.ts'
 import { spreadCheck } from './spread.ts'
 import { retirementFinding, rolledBackFinding } from './updates.ts'
 import { containerFinding, serviceFinding } from './workloads.ts'
@@ -88,13 +89,14 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
     },
   ])
   const restoredAtMs = state.list('cluster')[0]?.restores.at(-1)?.atMs ?? 0
+  const jobOutputs = jobOutputFindings(state)
   yield* problemsOfKind(state, 'volume', each => [
     copyConflictFinding(each, nodes, restoredAtMs),
     outdatedOptionsFinding(each, nodes),
     ...volumeFindings(each, facts.groupWaitOf, nowMs),
     backupGapFinding(facts.backupGapsOf(each)),
     facts.volumePasswordOf(each),
-    setAsideFinding(state, each, nowMs),
+    !jobOutputs.has(producerOf(each) ?? '') && setAsideFinding(state, each, nowMs),
   ])
   for (const stack of state.list('stack'))
     yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [
@@ -117,6 +119,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       // The data may be why the service is failing.
       finding && data && !isReportedByLink && rollback,
       facts.newerFilesOf(service),
+      jobOutputs.get(nameOf(service)),
       portFinding(service, reporting),
       !finding && closedPortFinding(service, state.tasksOfService(service.id), nodes, nowMs),
       sharedDatabaseFinding(

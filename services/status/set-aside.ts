@@ -1,14 +1,49 @@
 // Set-aside data never expires, so status reminds the user of what is old or large.
-import type { Volume } from '../../proto/index.ts'
+import type { Service, Volume } from '../../proto/index.ts'
 import { shellQuote } from '../../runtime/text.ts'
 import { humanSize } from '../format/size.ts'
 import { nameOf } from '../kinds/object-names.ts'
 import { isSetAsideVolume, setAsideFrom, setAsideOf } from '../data/set-aside.ts'
+import {
+  growingTotal,
+  keepsJobOutput,
+  outputRemedy,
+  outputText,
+  outputTotals,
+  producerOf,
+  shareOfLimit,
+} from '../data/job-output.ts'
 import type { Finding, StatusState } from './problem.ts'
 
 export const OLD_DAYS = 30
 export const LARGE_BYTES = 10e9
 const DAY_MS = 24 * 3_600_000
+/** The share of its limit from which a job's output is reported. */
+const REPORTED_SHARE = 0.1
+
+/** Returns the findings about jobs whose output is approaching its limit, by service name. */
+export function jobOutputFindings(state: StatusState): ReadonlyMap<string, Finding> {
+  const findings = new Map<string, Finding>()
+  for (const [name, volumes] of Map.groupBy(state.list('volume'), producerOf)) {
+    const [job] = name ? state.byName('service', name) : []
+    const finding = job && jobOutputFinding(job, volumes)
+    if (name && finding) findings.set(name, finding)
+  }
+  return findings
+}
+
+function jobOutputFinding(job: Service, volumes: readonly Volume[]): Finding | undefined {
+  if (!keepsJobOutput(job) || job.oneOff) return undefined
+  const total = growingTotal(outputTotals(volumes), job.spec?.task)
+  if (!total || shareOfLimit(total) < REPORTED_SHARE) return undefined
+  const isWaiting = shareOfLimit(total) >= 1 && Boolean(job.runs?.current)
+  return {
+    code: 'set-aside-data',
+    message: outputText(total),
+    remedy: outputRemedy(total),
+    ...(isWaiting && { severity: 'critical' }),
+  }
+}
 
 export function setAsideFinding(
   state: StatusState,

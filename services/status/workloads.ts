@@ -378,6 +378,13 @@ export function containerFinding(
   nodes: NodesById,
 ): Finding | undefined {
   const task = state.get('task', container.taskId)
+  if (task?.explanation?.rootCause === 'local-data' && task.nodeId === '')
+    return {
+      code: 'blocked',
+      message: 'is waiting for its anonymous volumes',
+      remedy: `skein why ${shellQuote(displayName(container))}`,
+      output: [task.explanation.summary],
+    }
   const status = task?.status?.container
   if (!task || !status || !isRunnable(task) || isUnreachable(nodes.get(task.nodeId)))
     return undefined

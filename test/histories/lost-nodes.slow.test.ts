@@ -13,13 +13,14 @@ import { aCluster } from './cluster.ts'
 
 const PGDATA = '/var/lib/postgresql/data'
 const POSTGRES = { image: 'postgres:17' }
+const BUCKET = ['--to', 's3://backups/app', '--secret', BACKUP_SECRET]
 const CACHE = { image: 'site:1', volumes: ['/cache'] }
 
 /** Starts the service, or else a standalone container, on the worker n2. */
 async function onWorker(
   t: Test,
   db: object | undefined,
-  { areEmpty = false, restartPolicy = 'always' } = {},
+  { areEmpty = false, restartPolicy = 'always', binds = [] as string[], extension = {} } = {},
 ) {
   const cluster = await aCluster(t, { nodes: [{}, { isWorker: true }] })
   const disk = { areEmpty }
@@ -27,19 +28,25 @@ async function onWorker(
     node.imageVolumes.set('postgres:17', [PGDATA])
     const { details } = node
     node.details = (task, state) => {
-      const own = task.engine && { names: { '/data': `of-${task.id}` } }
+      const inherited = node.id === 'n2' && task.storage?.inheritedVolumes['/data']
+      const own = task.engine && { names: { '/data': inherited || `of-${task.id}` } }
       const volumes = own ?? details(task, state).anonymousVolumes
       return volumes ? { anonymousVolumes: { ...volumes, ...disk } } : {}
     }
   }
   await cluster.skein('node', 'update', '--availability', 'pause', 'n1')
-  const file = { services: { db }, volumes: { data: {} } }
+  const repositories = new Map()
+  for (const node of cluster.nodes) node.backups.repositories = repositories
+  await addBackupSecret(cluster.store)
+  const file = { services: { db }, volumes: { data: {} }, ...extension }
   if (db) await cluster.deploy({ 'compose.yml': JSON.stringify(file) })
   else {
     const spec = make(v1.StandaloneContainerSpec, {
       annotations: { name: 'box' },
       task: aTaskSpec({}),
-      engineConfig: Buffer.from('{"Image":"box:1","Volumes":{"/data":{}}}'),
+      engineConfig: Buffer.from(
+        JSON.stringify({ Image: 'box:1', Volumes: { '/data': {} }, HostConfig: { Binds: binds } }),
+      ),
       restartPolicy,
     })
     await cluster.during(cluster.api.control.createContainer({ spec }))
@@ -119,11 +126,7 @@ for (const isRemoved of [false, true])
 async function restoredWithoutItsAnonymousVolume(t: Test) {
   const rig = await onWorker(t, { ...POSTGRES, volumes: ['data:/uploads'] })
   const { cluster, setPower, nodes } = rig
-  const repositories = new Map()
-  for (const node of cluster.nodes) node.backups.repositories = repositories
-  await addBackupSecret(cluster.store)
-  const bucket = ['--to', 's3://backups/app', '--secret', BACKUP_SECRET]
-  t.match(await cluster.skein('volume', 'backup', 'app_data', ...bucket), { exit: 0 })
+  t.match(await cluster.skein('volume', 'backup', 'app_data', ...BUCKET), { exit: 0 })
   await setPower(false)
   const { output } = await cluster.skein('volume', 'restore', 'app_data', '--force')
   t.match(output, `app_db.1 keeps waiting for its anonymous volume at ${PGDATA}`)
@@ -147,6 +150,92 @@ t.test('after a restore, only the user gives up an anonymous volume', async t =>
   t.strictSame([nodes(), setAside()], [['n1'], [`${volume} app_db.1:${PGDATA} on n2`]])
   const [restored] = cluster.store.view(tx => tx.byName('volume', 'app_data'))
   t.match(restored, { dataRestored: true, copies: [{ nodeId: 'n1' }] })
+})
+
+t.test('the plan of a stack restore names the replicas that keep waiting', async t => {
+  const backup = {
+    to: 's3://backups',
+    secret: BACKUP_SECRET,
+    every: '1h',
+    exclude: [`db:${PGDATA}`],
+  }
+  const extension = { 'x-skein': { backup }, secrets: { [BACKUP_SECRET]: { external: true } } }
+  const db = { ...POSTGRES, volumes: ['data:/uploads'] }
+  const { cluster, setPower, nodes } = await onWorker(t, db, { extension })
+  t.match(await cluster.skein('stack', 'backup', 'app'), { exit: 0 })
+  const restore = (flag: string) => cluster.skein('stack', 'restore', 'app', '--force', flag)
+  t.notMatch((await restore('--dry-run')).output, 'keeps waiting')
+  await setPower(false)
+  const output = new RegExp(`app_db.1 keeps waiting .* at ${PGDATA}.*skein service replace`)
+  t.match(await restore('--dry-run'), { exit: 0, output })
+  t.strictSame(nodes(), [])
+})
+
+/** A container with a named volume that has a backup, and an anonymous one. */
+async function aBackedUpContainer(t: Test, areEmpty = false) {
+  const rig = await onWorker(t, undefined, { areEmpty, binds: ['files:/files'] })
+  rig.worker.disk.contents.set('files', 'one')
+  rig.worker.disk.volume('files').isWritten = true
+  t.match(await rig.cluster.skein('volume', 'backup', 'files', ...BUCKET), { exit: 0 })
+  const restore = async (...flags: string[]) => {
+    const result = await rig.cluster.skein(
+      'volume',
+      'restore',
+      'files',
+      '--timeout',
+      '20s',
+      ...flags,
+    )
+    await rig.cluster.run(30 * SECOND)
+    return result
+  }
+  return { ...rig, restore, ofBox: () => rig.setAside().filter(line => line.includes('box:')) }
+}
+
+for (const flags of [[], ['--force']])
+  t.test(`a restore [${flags.join()}] gives a container its anonymous volume back`, async t => {
+    const { cluster, first, restore, volumes, volume, ofBox } = await aBackedUpContainer(t)
+    t.match(await restore(...flags, '--to', 'n1'), { exit: 1, output: 'would remain on n2' })
+    t.match(await restore(...flags), { exit: 0 })
+    t.not(
+      cluster.store.view(tx => tx.resolve('container', 'box').taskId),
+      first.id,
+    )
+    t.strictSame([volumes(), ofBox()], [[volume], []])
+  })
+
+t.test('after a restore off its lost node, a container waits for its anonymous volume', async t => {
+  const { cluster, restore, setPower, nodes, volumes, volume, ofBox } = await aBackedUpContainer(t)
+  await setPower(false)
+  const command = 'skein volume move files --to n2'
+  t.match((await restore('--force')).output, new RegExp(`box keeps waiting .*${command}`))
+  t.strictSame([nodes(), ofBox()], [[], [`${volume} box:/data on n2`]])
+  await setPower(true)
+  t.strictSame(nodes(), [])
+  t.match((await cluster.skein('status')).output, /box.* is waiting for its anonymous volumes/)
+  t.match((await cluster.skein('why', 'box')).output, command)
+  t.match(await cluster.skein(...command.split(' ').slice(1)), { exit: 0 })
+  await cluster.run(30 * SECOND)
+  t.strictSame([nodes(), volumes(), ofBox()], [['n2'], [volume], []])
+})
+
+t.test('a container stops waiting when the user removes its anonymous volume', async t => {
+  const { cluster, restore, setPower, nodes, volume = '' } = await aBackedUpContainer(t)
+  await setPower(false)
+  t.match(await cluster.skein('node', 'rm', 'n2'), { exit: 0 })
+  await cluster.run(5 * SECOND)
+  t.match((await restore()).output, 'box keeps waiting')
+  t.strictSame(nodes(), [])
+  await cluster.during(cluster.api.control.removeVolume({ id: volume, force: true }))
+  await cluster.run(5 * SECOND)
+  t.strictSame(nodes(), ['n1'])
+})
+
+t.test('a container does not wait for an anonymous volume that was empty', async t => {
+  const { restore, setPower, nodes } = await aBackedUpContainer(t, true)
+  await setPower(false)
+  t.notMatch((await restore('--force')).output, 'keeps waiting')
+  t.strictSame(nodes(), ['n1'])
 })
 
 t.test('a preferred volume is given up, and set aside', async t => {

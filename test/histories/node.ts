@@ -16,6 +16,7 @@ import { LOG_FORMAT } from '../../proto/log-format.ts'
 import { errorFrame } from '../../proto/status.ts'
 import { duplexPair } from '../../runtime/duplex.ts'
 import { withUnboundMounts } from '../../services/data/bound-volume.ts'
+import { isPreferredTarget } from '../../services/data/kept-volumes.ts'
 import { taskName } from '../../services/task/task.ts'
 import { aDescription, FakeAgent } from '../manager/fake-agent.ts'
 import type { World } from '../manager/world.ts'
@@ -73,9 +74,8 @@ export class SimulatedNode extends FakeAgent {
     this.outcome = task => this.#start(task)
     this.details = (task, state) => ({
       // Like a real agent, it reports no volumes for a container that has never started.
-      ...((state === (task.keepsOutput ? TaskState.COMPLETE : TaskState.RUNNING) ||
-        this.#created.has(task.id)) &&
-        this.#anonymousVolumes(task)),
+      ...((state === TaskState.RUNNING || this.#created.has(task.id)) &&
+        this.#anonymousVolumes(task, state)),
       ...(state === TaskState.COMPLETE &&
         task.spec?.restart?.unlessCompleted && { container: { finishedWork: true } }),
     })
@@ -140,19 +140,26 @@ export class SimulatedNode extends FakeAgent {
       )
   }
 
-  #anonymousVolumes(task: Task): InitOf<typeof v1.TaskStatus> {
+  #anonymousVolumes(task: Task, state: TaskState): InitOf<typeof v1.TaskStatus> {
     const names: Record<string, string> = {}
+    const output: Record<string, string> = {}
     const mounts = mountsOf(task)
-    const declared = this.imageVolumes.get(task.spec?.container?.image ?? '') ?? []
+    const isKept = task.storage?.keepsVolumes
+    const { image = '', preStart } = task.spec?.container ?? {}
+    const declared = this.imageVolumes.get(image) ?? []
+    const ofService = this.imageVolumes.get(preStart?.serviceImage?.name ?? image) ?? []
     for (const target of new Set([...mounts.map(each => each.target), ...declared])) {
       const listed = mounts.find(each => each.target === target)
       if (listed && (listed.type !== MountType.VOLUME || listed.source !== '')) continue
-      const name = task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)
+      const inherited = task.storage?.inheritedVolumes[target]
+      const name = inherited ?? sha256(`${task.id} ${target}`)
       if (!this.#created.has(task.id)) this.disk.volume(name).isWritten = true
-      names[target] = name
+      if (inherited || (isKept && (listed || ofService.includes(target)))) names[target] = name
+      else if (!isPreferredTarget(task.spec, target)) output[target] = name
     }
     this.#created.add(task.id)
-    const isKept = task.storage?.keepsVolumes || (task.keepsOutput && Object.keys(names).length > 0)
+    if (task.keepsOutput && state > TaskState.RUNNING && Object.keys(output).length > 0)
+      return { anonymousVolumes: { names, output: { names: output } } }
     return isKept ? { anonymousVolumes: { names } } : {}
   }
 

@@ -40,7 +40,7 @@ for (const isRemote of [false, true])
 for (const [kind, settings, count] of [
   ['one-shot service', { restart: 'no' }, 1],
   ['job', { deploy: { mode: 'replicated-job' } }, 1],
-  ['scheduled job', { 'x-skein': { schedule: '* * * * *' } }, 0],
+  ['scheduled job', { 'x-skein': { schedule: '* * * * *' } }, 5],
 ] as const)
   t.test(`a ${kind} leaves ${count} anonymous volumes set aside`, async t => {
     const cluster = await aCluster(t, { nodes: [{}] })

@@ -38,6 +38,7 @@ const SUBNETS: Readonly<Record<string, string>> = {
   bindings: '10.80.184',
   renet: '10.80.133',
   scripts: '10.80.137',
+  'own-volumes': '10.80.118',
   handovers: '10.80.134',
   stores: '10.80.27',
   soak: '10.80.60',

@@ -16,19 +16,27 @@ import { isStepTask } from '../../../services/release/pre-start.ts'
 
 const GENERATED_NAME = /^[0-9a-f]{64}$/
 
+/** Whether only the volumes that the task mounts by name belong to a slot. The others are its own. */
+export function borrowsVolumes(task: Partial<Task>): boolean {
+  return Boolean(task.keepsOutput || task.oneOffSource) || isStepTask({ spec: task.spec ?? null })
+}
+
 /** Returns the container's anonymous volumes, including those that it has inherited. */
 export function observedVolumes(
-  { spec }: Pick<Task, 'spec'>,
+  task: Partial<Task>,
   { Mounts: mounts, HostConfig: host }: Partial<ContainerInspectData>,
-): Pick<Observation, 'anonymousVolumes'> {
-  // A step mounts its service's volumes by name. Any others are those of the step's own image.
-  const isOwn = (name: string): boolean =>
-    !isStepTask({ spec }) || (host?.Mounts ?? []).some(({ Source }) => Source === name)
-  const entries = (mounts ?? [])
+): Pick<Observation, 'anonymousVolumes' | 'ownVolumes'> {
+  const all = (mounts ?? [])
     .map(({ Destination, Name = '' }) => [normalPath(Destination), Name] as const)
-    .filter(([target, name]) => GENERATED_NAME.test(name) && !hasExplicitMount(spec, target))
-    .filter(([target, name]) => !isScratchTarget(target) && isOwn(name))
-  return entries.length > 0 ? { anonymousVolumes: Object.fromEntries(entries) } : {}
+    .filter(([target, name]) => GENERATED_NAME.test(name) && !hasExplicitMount(task.spec, target))
+  const own = borrowsVolumes(task)
+    ? all.filter(([, name]) => !host?.Mounts?.some(({ Source }) => Source === name))
+    : []
+  const kept = all.filter(entry => !own.includes(entry) && !isScratchTarget(entry[0]))
+  return {
+    ...(kept.length > 0 && { anonymousVolumes: Object.fromEntries(kept) }),
+    ...(own.length > 0 && { ownVolumes: Object.fromEntries(own) }),
+  }
 }
 
 /**

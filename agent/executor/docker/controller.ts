@@ -185,7 +185,7 @@ export class DockerController implements Controller {
       ports: boundPorts(this.#task, inspect.NetworkSettings.Ports),
       ...observedVolumes(this.#task, inspect),
     }
-    if (observed.anonymousVolumes) this.#writes.inspected(inspect)
+    if (observed.anonymousVolumes || observed.ownVolumes) this.#writes.inspected(inspect)
     if (this.#needsMarks) await this.#markVolumes(observed)
     const isPolled =
       this.#ports.hasPorts && this.#hasVisibleSockets && observed.health === 'healthy'
@@ -346,6 +346,11 @@ export class DockerController implements Controller {
   async remove(keepsVolumes = false, latest = this.#task): Promise<void> {
     await this.#deps.archiveLog?.(this.#name, latest)
     await this.#deps.adapter.remove(this.#name, keepsVolumes)
+    // The engine removes either all of a container's anonymous volumes, or none.
+    for (const name of keepsVolumes ? this.#writes.disposableVolumes(latest) : [])
+      await this.#deps.adapter.removeVolume(name).catch((error: unknown) => {
+        this.#deps.log.warn('failed to remove unused volume', { name, error: messageOf(error) })
+      })
     this.#deps.outOfMemory.delete(this.#task.id)
     await this.release()
   }

@@ -5,10 +5,11 @@ import type { Task } from '../../../proto/index.ts'
 import type { PinnedFile } from '../../../runtime/pinned-file.ts'
 import { runsDatabase } from '../../../services/data/databases.ts'
 import { normalPath } from '../../../services/data/host-path.ts'
-import { isPreferredTarget } from '../../../services/data/kept-volumes.ts'
+import { isPreferredTarget, isScratchTarget } from '../../../services/data/kept-volumes.ts'
 import { isJobTask, isStandalone, isTerminal, observedState } from '../../../services/task/task.ts'
 import type { Observation } from '../types.ts'
 import type { ContainerInspectData } from './adapter.ts'
+import { borrowsVolumes } from './anonymous-volumes.ts'
 import type { TaskDeps } from './controller-deps.ts'
 
 /** The interval while inotify watches the volumes. It misses writes through a memory mapping. */
@@ -27,6 +28,9 @@ export class VolumeWriteWatch {
   readonly #isWatched: boolean
   /** A job's volumes are searched once, when its container has exited. */
   readonly #awaitsExit: boolean
+  readonly #keepsOutput: boolean
+  /** The result of searching the job's own volumes. */
+  #own: { readonly output: Record<string, string>; readonly others: string[] } | undefined
   /** A kept volume may be older than its container, so every file in it counts as data. */
   #isKept: boolean
   #hasData: boolean
@@ -42,7 +46,8 @@ export class VolumeWriteWatch {
     this.#deps = deps
     this.#spec = task.spec
     this.#isKept = Boolean(task.storage?.keepsVolumes) || isStandalone(task)
-    this.#awaitsExit = task.keepsOutput
+    this.#awaitsExit = borrowsVolumes(task) && !this.#isKept
+    this.#keepsOutput = task.keepsOutput
     // A task that ended under an earlier agent may have older data than its successor.
     this.#isWatched =
       (this.#isKept || this.#awaitsExit || !isJobTask(task)) && !isTerminal(observedState(task))
@@ -61,7 +66,30 @@ export class VolumeWriteWatch {
     this.#unwatch()
   }
 
+  /** Returns the job's own volumes that are known to hold nothing that must be kept. */
+  disposableVolumes({ status }: Task): readonly string[] {
+    const reported = Object.values(status?.anonymousVolumes?.output?.names ?? {})
+    return this.#own?.others.filter(name => !reported.includes(name)) ?? []
+  }
+
   async annotate(seen: Observation): Promise<Observation> {
+    if (this.#keepsOutput && this.#inspect && seen.ownVolumes && seen.phase === 'exited')
+      this.#own ??= await this.#searchOwn(this.#inspect, seen.ownVolumes)
+    const output = this.#own?.output
+    return this.#withWrites(output && Object.keys(output).length > 0 ? { ...seen, output } : seen)
+  }
+
+  async #searchOwn(inspect: ContainerInspectData, volumes: Readonly<Record<string, string>>) {
+    const output: Record<string, string> = {}
+    for (const [target, name] of Object.entries(volumes)) {
+      if (isScratchTarget(target) || isPreferredTarget(this.#spec, target)) continue
+      if (await this.#search(inspect, [target], false)) output[target] = name
+    }
+    const others = Object.entries(volumes).flatMap(([at, name]) => (at in output ? [] : name))
+    return { output, others }
+  }
+
+  async #withWrites(seen: Observation): Promise<Observation> {
     const { anonymousVolumes, phase } = seen
     if (phase !== 'running') this.#unwatch()
     if (phase === 'exited' && this.#isKept && !this.#wasLeftEmpty) this.#dueMs = -Infinity
@@ -72,8 +100,10 @@ export class VolumeWriteWatch {
     if (!this.#hasData && clock.monotonic() >= this.#nextSearchMs()) {
       this.#unwatch()
       if (phase === 'running') this.#watches = []
-      // A volume that cannot be read may have data.
-      this.#hasData = await this.#search(this.#inspect, anonymousVolumes).catch(() => true)
+      const targets = Object.keys(anonymousVolumes).filter(
+        target => !this.#isKept || !isPreferredTarget(this.#spec, target),
+      )
+      this.#hasData = await this.#search(this.#inspect, targets, this.#isKept)
       this.#dueMs = clock.monotonic() + Math.max(POLL_MS, this.#entries * POLL_MS_PER_ENTRY)
       if (this.#hasData) this.#unwatch()
     }
@@ -108,9 +138,11 @@ export class VolumeWriteWatch {
     this.#watches = undefined
   }
 
+  /** @param countsOldFiles whether files that are older than the container are data too */
   async #search(
     { Mounts, Created, State }: ContainerInspectData,
-    volumes: Readonly<Record<string, string>>,
+    targets: readonly string[],
+    countsOldFiles: boolean,
   ): Promise<boolean> {
     const sources = new Map(Mounts.map(each => [normalPath(each.Destination), each.Source]))
     const [createdUs, startedUs] = [Date.parse(Created) * 1e3, Date.parse(State.StartedAt) * 1e3]
@@ -119,7 +151,9 @@ export class VolumeWriteWatch {
       this.#entries += 1
       // The engine copies the image's files before the start, with their modification times.
       if (kind !== 'directory')
-        return kind === 'file' && (this.#isKept || modifiedUs > createdUs || changedUs > startedUs)
+        return (
+          kind === 'file' && (countsOldFiles || modifiedUs > createdUs || changedUs > startedUs)
+        )
       this.#watch(file)
       for await (const name of file.names()) {
         const inner = `${path}/${name}`
@@ -130,13 +164,17 @@ export class VolumeWriteWatch {
       return false
     }
     this.#entries = 0
-    for (const target of Object.keys(volumes)) {
-      if (this.#isKept && isPreferredTarget(this.#spec, target)) continue
-      const source = sources.get(target)
-      if (!source) return true
-      await using root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
-      if (await isWritten(root, target)) return true
+    try {
+      for (const target of targets) {
+        const source = sources.get(target)
+        if (!source) return true
+        await using root = await this.#deps.pinDirectory(await this.#deps.hostPaths.locate(source))
+        if (await isWritten(root, target)) return true
+      }
+      return false
+    } catch {
+      // A volume that cannot be read may have data.
+      return true
     }
-    return false
   }
 }

@@ -37,11 +37,12 @@ interface Options extends ProcessOptions {
   readonly entrypoint?: string
   readonly timeout?: string
   readonly force?: boolean
+  readonly rm?: boolean
   /** False with `-T`. */
   readonly TTY: boolean
 }
 
-/** `run SERVICE COMMAND…` works like `docker compose run --rm --no-deps`. */
+/** `run SERVICE COMMAND…` works like `docker compose run --no-deps`. */
 export function command(context: CommandContext): Command {
   const run = new Command('run')
     .description(
@@ -53,10 +54,10 @@ export function command(context: CommandContext): Command {
     .option('--entrypoint <program>', "replace the image's entrypoint")
     .option('--timeout <duration>', 'stop the command after this time', durationParser('--timeout'))
     .option('--force', 'allow the command to write to a database that a running task uses')
+    .option('--rm', "delete the command's own anonymous volumes instead of setting them aside")
     .passThroughOptions()
   // These flags of Compose ask for what the command does anyway.
-  for (const flags of ['--rm', '--no-deps', '-T, --no-TTY'])
-    run.addOption(new Option(flags).hideHelp())
+  for (const flags of ['--no-deps', '-T, --no-TTY']) run.addOption(new Option(flags).hideHelp())
   for (const [flags, reason] of Object.entries(REJECTED_FLAGS)) {
     const option = new Option(flags).hideHelp()
     run.addOption(option).on(`option:${option.name()}`, () => {
@@ -88,13 +89,15 @@ async function runCommand(
   const { detach, interactive, tty, env } = settings
   const api = await context.connect()
   const [, id = '', slot = ''] = /^([^.]*)\.?(.*)$/s.exec(target.trim()) ?? []
-  const { entrypoint, user, workdir: dir, timeout, force } = options
+  const { entrypoint, user, workdir: dir, timeout, force, rm } = options
   const timeoutMs = timeout === undefined ? 0 : durationMs('--timeout', timeout)
   const request = { command: argv, entrypoint, env, user, dir, tty, interactive, detach, timeoutMs }
   const interrupt = new Promise<void>(resolve => scope.trapInterrupt(resolve))
-  const job = await api.control.createOneOff({ id, slot, force, ...request }).catch(async error => {
-    throw await explained(api, error, target)
-  })
+  const job = await api.control
+    .createOneOff({ id, slot, force, discardsOutput: rm, ...request })
+    .catch(async error => {
+      throw await explained(api, error, target)
+    })
   for (const warning of job.warnings) stderr.write(`Warning: ${warning}\n`)
   if (!interactive && !detach && /^(?:\S*\/)?(?:ba|a|z)?sh$/.test(argv.join(' ')))
     stderr.write(`Warning: the shell has no input; run: skein run -i -t ${target} ${argv[0]}\n`)

@@ -65,7 +65,7 @@ export async function moveVolume(
     const moving = [volume, ...movingWith(tx, move)].map(nameOf)
     return [
       ...tiedMemberWarnings(services, tx.list('volume'), { moving }),
-      ...(move.force ? recreationWarnings(tx, [nameOf(volume)], move.fromNodeId) : []),
+      ...(move.force ? recreationWarnings(tx, [nameOf(volume)], move.fromNodeId, 'move') : []),
     ]
   })
   return { volume, warnings: [...warnings, ...(await outsideWarnings(deps, volume, move))] }

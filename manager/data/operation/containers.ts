@@ -8,7 +8,6 @@ import { StatusError } from '../../../runtime/errors.ts'
 import { newId } from '../../../runtime/random.ts'
 import { isLocalVolume } from '../../../services/data/claims.ts'
 import { claimsOf } from '../../../services/data/task-claims.ts'
-import { fromBody, objectOf } from '../../../services/docker/containers/run-body.ts'
 import { withRouteHold } from '../../../services/routes/route-hold.ts'
 import { DRAIN_WAIT_MS } from '../../../services/task/shutdown.ts'
 import { hasProcess, isDesired, isStandalone, taskName } from '../../../services/task/task.ts'
@@ -16,6 +15,7 @@ import type { LeaderOperation, OperationContext } from '../../controller/operati
 import { type EngineResponse, requestEngine } from '../../nodes/engines/engine-query.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { requireRecreatableTask } from '../volumes/container-data.ts'
+import { isAutoRemoved } from '../volumes/container-volumes.ts'
 import type { NodeLoopDeps } from '../volumes/node-orders.ts'
 import type { NodeWork } from './operation.ts'
 import type { VolumeMember } from './volume-members.ts'
@@ -40,14 +40,8 @@ export function containersToCheck({ move, users }: VolumeMember): readonly Task[
   return move.restore || move.force ? [] : users.filter(it => isDesired(it) && keepsFiles(it))
 }
 
-/** With `--rm`, the user has chosen to discard the container's files when it stops. */
 function keepsFiles(task: Task): boolean {
-  if (!isStandalone(task) || !task.status?.container?.containerId) return false
-  return !fromBody(
-    task.engine?.config,
-    false,
-    body => objectOf(body, 'HostConfig')['AutoRemove'] === true,
-  )
+  return isStandalone(task) && Boolean(task.status?.container?.containerId) && !isAutoRemoved(task)
 }
 
 /** Stops the containers, and recreates them unless one would lose files, which fails the move. */

@@ -1,4 +1,4 @@
-// A move or restore recreates standalone containers, and the new ones get new anonymous volumes.
+// A move or restore recreates standalone containers. After a move, they have new anonymous volumes.
 import type { Task } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { anonymousVolumes } from '../../../services/data/selections.ts'
@@ -43,8 +43,8 @@ export async function requireRecreatableTask(
   const container = deps.store.view(tx => tx.get('container', task.containerWorkloadId))
   const loss =
     (container && (await uploadLoss(deps, container, task))) ||
-    (operation === 'move' && (await writtenLoss(deps, task))) ||
-    (await anonymousVolumeLoss(deps, task))
+    (operation === 'move' &&
+      ((await writtenLoss(deps, task)) || (await anonymousVolumeLoss(deps, task))))
   if (loss) throw needsForce(loss, FORCED_COMMANDS[operation](volume))
 }
 
@@ -53,12 +53,14 @@ export function recreationWarnings(
   tx: ReadTx,
   volumes: readonly string[],
   nodeId: string,
+  operation: 'move' | 'restore',
 ): readonly string[] {
+  const kept = operation === 'move' ? 'named volumes' : 'volumes'
   return tasksUsingAny(tx, volumes, nodeId)
     .filter(isStandalone)
     .map(
       task =>
-        `container ${taskName(task)} is recreated with only its named volumes and host paths; its other files are set aside`,
+        `container ${taskName(task)} is recreated with only its ${kept} and host paths; its other files are set aside`,
     )
 }
 

@@ -90,6 +90,10 @@ export function volumeUses(tx: ReadTx): ReadonlyMap<string, VolumeUse> {
     else if (task.leaving?.suspended && tx.get('service', task.serviceId)?.stopped)
       for (const volume of namesOf(task, tx.get('node', task.nodeId)))
         of(volume).services.add(task.serviceName)
+  // The engine removes a job's output only after the finished task's container.
+  for (const task of tx.list('task'))
+    for (const volume of Object.values(task.status?.anonymousVolumes?.output?.names ?? {}))
+      of(volume).containers.add(taskName(task))
   return uses
 }
 

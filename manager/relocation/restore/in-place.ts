@@ -2,7 +2,6 @@
 // which node.
 import { type Node, NodeState, type Volume, type VolumeRestore } from '../../../proto/index.ts'
 import { failedPrecondition } from '../../../runtime/errors.ts'
-import { mountedVolumes } from '../../../services/data/selections.ts'
 import { hasExclusiveVolume } from '../../../services/data/fencing.ts'
 import type { Principal } from '../../access/principal.ts'
 import { DestinationPlanner } from '../../scheduler/data-groups/destination.ts'
@@ -25,10 +24,7 @@ import { stackMembers } from '../../data/volumes/backup/stack-set.ts'
 import { destinationName } from '../../../services/backup/destinations.ts'
 import { volumeTitle } from '../../../services/data/volume-title.ts'
 import { otherCopyNodeIds } from '../../data/volumes/other-copies.ts'
-import { replaceAdvice } from '../../../services/data/missing-data.ts'
-import { taskName } from '../../../services/task/task.ts'
-import { awaitedTargets } from '../../data/slot-data.ts'
-import { keptSlots } from '../../data/volumes/anonymous.ts'
+import { waitingWarnings } from './waiting.ts'
 
 export interface InPlaceRequest {
   readonly restore: VolumeRestore
@@ -94,7 +90,7 @@ export function restoreInPlace(
     warnings: [
       ...selected.warnings,
       ...(isForeign ? [] : stackWarning(tx, volumes)),
-      ...(isLostNode(home) ? waitingTaskWarnings(tx, volumes, homeId) : []),
+      ...waitingWarnings(tx, volumes),
       ...peers,
       ...volumes.flatMap(each => otherCopyWarning(tx, each)),
     ],
@@ -125,28 +121,6 @@ export function mismatchWarning(
   return [
     `other volumes of stack ${stack} are not restored, and may not match the restored data: ${others.join(', ')}${remedy}`,
   ]
-}
-
-/** Names the replicas that also have data in anonymous volumes, for which they keep waiting. */
-function waitingTaskWarnings(
-  tx: ReadTx,
-  restored: readonly Volume[],
-  homeId: string,
-): readonly string[] {
-  if (restored.some(({ failover }) => failover)) return []
-  const names = restored.map(each => nameOf('volume', each))
-  return keptSlots(tx).flatMap(kept => {
-    const task = tx.tasksOfService(kept.service.id).find(({ slot }) => slot === kept.slot)
-    if (!task || kept.nodeId !== homeId) return []
-    const isRestored = (name: string): boolean => names.includes(name)
-    if (!mountedVolumes(task).some(({ name }) => isRestored(name))) return []
-    const targets = awaitedTargets(task, kept, () => undefined).filter(
-      target => !isRestored(kept.volumes[target] ?? ''),
-    )
-    if (targets.length === 0) return []
-    const slot = taskName(task)
-    return `${slot} keeps waiting for its anonymous volume at ${targets.join(', ')}, which has no backup; ${replaceAdvice(slot)}`
-  })
 }
 
 function otherCopyWarning(tx: ReadTx, volume: Volume): readonly string[] {

@@ -85,6 +85,7 @@ const KINDS: readonly Kind[] = [
   { create: (task, view) => view.trials.filter(task), inputs: () => '' },
   { create: joinerDataFilter, inputs: () => '' },
   { create: (task, view) => view.draining.filter(task), inputs: () => '' },
+  { create: (task, view) => view.outputs.filter(task), inputs: () => '' },
   { create: networks, inputs: networkInputs, ownInputs: subnetInputs },
 ]
 const INPUTS = KINDS.flatMap(kind => ('inputs' in kind ? kind.inputs : []))

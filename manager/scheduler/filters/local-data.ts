@@ -1,5 +1,6 @@
 import type { Task } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
+import { awaitedContainerVolumes, reunionAdvice } from '../../../services/data/awaited-volumes.ts'
 import { claimedPaths } from '../../../services/data/selections.ts'
 import { isSystemPath } from '../../../services/data/host-path.ts'
 import { replaceAdvice } from '../../../services/data/missing-data.ts'
@@ -14,7 +15,7 @@ import {
 } from '../../../services/task/task.ts'
 import { isPortable, ownCopy } from '../../data/paths/home.ts'
 import { userOf } from '../../data/paths/users.ts'
-import { isDataGivenUp, isDrainedNode } from '../../data/slot-data.ts'
+import { awaitedTargets, isDataGivenUp, isDrainedNode } from '../../data/slot-data.ts'
 import { isSlotDataHeld } from '../../data/volumes/home.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import { awaitedVolumes, isExcludedBySpec, type SlotData, slotDataOf } from './data-home.ts'
@@ -35,7 +36,8 @@ export function localDataFilter(
   view: ClusterView,
   replicaLimit: Filter | undefined,
 ): Filter | undefined {
-  if (task.slot === 0 || task.awaitsMove !== '') return undefined
+  if (task.awaitsMove !== '') return undefined
+  if (task.slot === 0) return containerVolumeFilter(task, view)
   const lost = lostVolumeFilter(task, view)
   if (lost) return lost
   const all = slotDataOf(task, view, replicaLimit)
@@ -77,6 +79,17 @@ function lostVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
     explain: () => `${location}; ${replaceAdvice(taskName(task))}`,
     everywhere: true,
   }
+}
+
+/** A container's anonymous volumes never move, so it runs only on the node that has them. */
+function containerVolumeFilter(task: Task, view: ClusterView): Filter | undefined {
+  const volumeOf = (name: string) => view.volumes.volume(name)
+  const awaited = awaitedContainerVolumes(task, volumeOf)
+  const targets = awaited ? awaitedTargets(task, awaited, volumeOf) : []
+  if (!awaited || targets.length === 0) return undefined
+  const node = view.referenceTo(awaited.nodeId)
+  const reason = `the anonymous volume at ${targets.join(', ')} is on node ${node}; ${reunionAdvice(task, node)}`
+  return rejecting(LOCAL_DATA, reason, [awaited.nodeId])
 }
 
 function locationOf({ name, label, home }: SlotData, view: ClusterView): string {

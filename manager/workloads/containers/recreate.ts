@@ -1,7 +1,10 @@
-import { type StandaloneContainer, type Task, TaskState } from '../../../proto/index.ts'
+import { make } from '../../../proto/codec.ts'
+import { type StandaloneContainer, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
+import { mountedVolumes } from '../../../services/data/selections.ts'
 import { isEngineUp } from '../../../services/node/node.ts'
 import { isDesired } from '../../../services/task/task.ts'
+import { ownAnonymousVolumes } from '../../data/volumes/container-volumes.ts'
 import { setAsideLeftVolumes } from '../../state/left-volumes.ts'
 import type { ReadTx, Tx } from '../../state/store/types.ts'
 import { createdOrder } from '../../state/task-order.ts'
@@ -26,7 +29,7 @@ export function recreateContainer(
   const next = prepared && isUpToDate(prepared, fresh) ? prepared : fresh
   if (next === fresh) {
     if (prepared) remove(tx, prepared)
-    tx.create('task', fresh)
+    tx.create('task', before ? withVolumesOf(tx, before, fresh) : fresh)
   } else tx.require('task', next.id)
   if (before) {
     remove(tx, before)
@@ -40,6 +43,19 @@ export function recreateContainer(
     taskId: next.id,
     formerIds: formerIds.slice(-FORMER_IDS_MAX),
   })
+}
+
+/** Passes a container's anonymous volumes on. Until the new one has them, they are set aside. */
+function withVolumesOf(tx: ReadTx, before: Task, next: Task): Task {
+  // A move begins only if the volumes are empty, or if the user has given them up.
+  const isMoved = mountedVolumes(before).some(({ name }) =>
+    tx.byName('volume', name).some(({ move }) => move && !move.restore),
+  )
+  const node = tx.get('node', before.nodeId)
+  const isLeftEmpty = before.status?.anonymousVolumes?.areEmpty && !isEngineUp(node)
+  const inheritedVolumes = isMoved || isLeftEmpty ? {} : ownAnonymousVolumes(before)
+  if (Object.keys(inheritedVolumes).length === 0) return next
+  return { ...next, storage: make(v1.TaskStorage, { inheritedVolumes }) }
 }
 
 /** Lists the anonymous volumes of a container that ends although no user has removed it. */

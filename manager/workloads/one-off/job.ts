@@ -6,12 +6,11 @@ import {
   type Service,
   type ServiceSpec,
   v1,
-  VolumeLocality,
 } from '../../../proto/index.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { nameOf } from '../../../services/kinds/object-names.ts'
 import { storedOwner } from '../../state/owner.ts'
-import { derivedName, hookJob } from '../rollout/hook.ts'
+import { borrowedMounts, derivedName, hookJob } from '../rollout/hook.ts'
 import { beginRun } from '../schedules/runs.ts'
 import type { OneOffPlace } from '../../state/slot-place.ts'
 import { overriddenEnv } from '../../../services/task/commands.ts'
@@ -48,12 +47,19 @@ export function oneOffJob(
     serviceName: nameOf(service),
     serviceLabels: spec.annotations?.labels ?? {},
   }
-  const { detach, timeoutMs } = request
+  const { detach, timeoutMs, discardsOutput } = request
   return {
     ...beginRun({ ...job, jobStatus: null }, { dueAtMs: 0, nowMs }),
     owner: storedOwner(service),
     spec: { ...job.spec, task: { ...task, container, logDriver } },
-    oneOff: { ...place, source, detached: detach, released: detach, timeoutMs },
+    oneOff: {
+      ...place,
+      source,
+      detached: detach,
+      released: detach,
+      timeoutMs,
+      ...(discardsOutput && { discardsOutput }),
+    },
   }
 }
 
@@ -70,8 +76,7 @@ function commandContainer(container: ContainerSpec, request: CreateOneOffRequest
     openStdin: request.interactive,
     postStart: [],
     preStop: [],
-    // On another node, the command would get an empty volume, which would replace the slot's copy.
-    mounts: container.mounts.map(mount => ({ ...mount, volumeLocality: VolumeLocality.REQUIRED })),
+    mounts: borrowedMounts(container.mounts),
   }
 }
 

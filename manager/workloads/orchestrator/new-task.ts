@@ -17,7 +17,7 @@ import {
 } from './port-wait.ts'
 import { withLastNode } from '../../data/slot-data.ts'
 import type { ReconcileInput } from './plan.ts'
-import { keepsJobOutput } from '../../../services/data/kept-volumes.ts'
+import { keepsJobOutput } from '../../../services/data/job-output.ts'
 import { runsOnce } from '../../../services/release/migrations.ts'
 
 export interface NewTask {

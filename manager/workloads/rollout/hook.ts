@@ -1,6 +1,7 @@
 import { make } from '../../../proto/codec.ts'
 import {
   EndpointMode,
+  type Mount,
   type Node,
   NodeState,
   RestartCondition,
@@ -12,9 +13,11 @@ import {
   type Task,
   TaskState,
   v1,
+  VolumeLocality,
 } from '../../../proto/index.ts'
 import { shellQuote } from '../../../runtime/text.ts'
 import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { isAnonymousMount } from '../../../services/data/kept-volumes.ts'
 import { COMMAND_LABEL, FORCE_LABEL } from '../../../services/task/commands.ts'
 import { OBJECT_NAME_MAX } from '../../../services/kinds/names.ts'
 import { displayName, nameOf, nodeName } from '../../../services/kinds/object-names.ts'
@@ -79,6 +82,17 @@ export function hookJob(
     },
     rollout: make(v1.Rollout, run),
   }
+}
+
+/**
+ * Returns the mounts of a command that uses a slot's data. On another node, it would get an empty
+ * volume, which would replace the slot's copy. An anonymous volume has no copies, and its locality
+ * tells whether the command's output is kept.
+ */
+export function borrowedMounts(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.map(mount =>
+    isAnonymousMount(mount) ? mount : { ...mount, volumeLocality: VolumeLocality.REQUIRED },
+  )
 }
 
 function hookSpec(spec: ServiceSpec, name: string, hook: RolloutHook): ServiceSpec {

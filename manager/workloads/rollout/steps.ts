@@ -9,7 +9,6 @@ import {
   type Service,
   type ServiceSpec,
   v1,
-  VolumeLocality,
 } from '../../../proto/index.ts'
 import { mountedImageSpec } from '../../../services/docker/images/version.ts'
 import { overriddenEnv } from '../../../services/task/commands.ts'
@@ -17,7 +16,7 @@ import { nameOf } from '../../../services/kinds/object-names.ts'
 import { stepsOf } from '../../../services/release/pre-start.ts'
 import { isGlobal, isJob } from '../../../services/service/service.ts'
 import { nodeMatches } from '../../../services/task/constraints.ts'
-import { type HookKind, hookJob } from './hook.ts'
+import { borrowedMounts, type HookKind, hookJob } from './hook.ts'
 import type { RolloutInput } from './input.ts'
 
 /** A command of a phase. It is a step of `pre_start`, or else the phase's own hook. */
@@ -105,8 +104,7 @@ function stepContainer(
     openStdin: false,
     postStart: [],
     preStop: [],
-    // On another node, the step would get an empty volume, which would replace the slot's copy.
-    mounts: own.mounts.map(mount => ({ ...mount, volumeLocality: VolumeLocality.REQUIRED })),
+    mounts: borrowedMounts(own.mounts),
   }
 }
 

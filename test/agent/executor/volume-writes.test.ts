@@ -12,7 +12,7 @@ import {
   volumeReport,
 } from '../../../agent/task/volume-report.ts'
 import { make } from '../../../proto/codec.ts'
-import { RestartCondition, TaskState, v1 } from '../../../proto/index.ts'
+import { MountType, RestartCondition, TaskState, v1, VolumeLocality } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
 import { systemHostPaths } from '../../../runtime/host-paths.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
@@ -36,13 +36,20 @@ function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
   }
   const clock = new SimClock()
   const events = new EventEmitter()
+  const removed: string[] = []
   const deps = {
+    outOfMemory: new Set(),
+    localNetworks: { leave: async () => undefined },
+    files: { wipe: async () => undefined },
     changed: () => events.emit('changed'),
     clock,
     adapter: {
       inspect: async () => inspect,
       inspectVolume: async () => undefined,
       lastLines: async () => [],
+      remove: async (_: string, keeps: boolean) =>
+        removed.push(`container ${keeps ? 'without' : 'with'} volumes`),
+      removeVolume: async (name: string) => removed.push(name),
     },
     processes: { hasExited: () => false, isRunning: () => true },
     hostPaths: systemHostPaths(),
@@ -55,7 +62,7 @@ function rig(t: Test, init: Parameters<typeof aTask>[0] = {}) {
     await advance(clock, seen.recheckInMs ?? 0)
     return leavesVolumes(task, seen)
   }
-  return { dir, inspect, isKept, controller, clock, events }
+  return { dir, inspect, isKept, controller, clock, events, removed }
 }
 
 t.test("a new file is data, unlike the image's files and mount points", async t => {
@@ -123,31 +130,73 @@ t.test('a kept volume is reported as empty only while it has no file', async t =
   t.notOk(inherited.areVolumesEmpty, 'a file that is older than the container is data')
 })
 
-t.test(
-  "a job's marked task keeps written volumes, unless it is retried without a limit",
-  async t => {
-    const spec = { container: { image: 'redis:7' } }
-    const isKeptAfter = async (
-      ExitCode: number,
-      init: Parameters<typeof aTask>[0] = {},
-      writes = true,
-    ) => {
-      const job = { spec, jobIteration: 1, desiredState: TaskState.COMPLETE, keepsOutput: true }
-      const { dir, inspect, controller } = rig(t, { ...job, ...init })
-      const isKept = async () =>
-        leavesVolumes(aTask({ ...job, ...init }), await controller.observe())
-      if (writes) writeFileSync(`${dir}/sub/table`, 'row')
-      t.notOk(await isKept(), 'nothing is decided while it runs')
-      Object.assign(inspect.State, { Status: 'exited', Running: false, ExitCode })
-      return isKept()
-    }
-    t.ok(await isKeptAfter(0))
-    t.notOk(await isKeptAfter(0, {}, false))
-    t.notOk(await isKeptAfter(0, { keepsOutput: false }))
-    t.notOk(await isKeptAfter(1))
-    t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { condition: RestartCondition.NONE } } }))
-    t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { maxAttempts: 3 } } }))
-    t.ok(await isKeptAfter(1, { isMigration: true }))
-    t.ok(await isKeptAfter(143, { desiredState: TaskState.REMOVE }))
-  },
-)
+const JOB = { jobIteration: 1, desiredState: TaskState.COMPLETE, keepsOutput: true }
+const EXITED = { Status: 'exited', Running: false }
+
+t.test("a job's task keeps the volumes that it has written to, however it ends", async t => {
+  const spec = { container: { image: 'redis:7' } }
+  const isKeptAfter = async (
+    ExitCode: number,
+    init: Parameters<typeof aTask>[0] = {},
+    writes = true,
+  ) => {
+    const job = { ...JOB, spec, ...init }
+    const { dir, inspect, controller } = rig(t, job)
+    const isKept = async () => leavesVolumes(aTask(job), await controller.observe())
+    if (writes) writeFileSync(`${dir}/sub/table`, 'row')
+    t.notOk(await isKept(), 'nothing is decided while it runs')
+    Object.assign(inspect.State, { ...EXITED, ExitCode })
+    return isKept()
+  }
+  t.ok(await isKeptAfter(0))
+  t.notOk(await isKeptAfter(0, {}, false))
+  t.notOk(await isKeptAfter(0, { keepsOutput: false, oneOffSource: { serviceId: 'web' } }))
+  t.ok(await isKeptAfter(1))
+  t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { condition: RestartCondition.NONE } } }))
+  t.ok(await isKeptAfter(1, { spec: { ...spec, restart: { maxAttempts: 3 } } }))
+  t.ok(await isKeptAfter(1, { isMigration: true }))
+  t.ok(await isKeptAfter(143, { desiredState: TaskState.REMOVE }))
+})
+
+t.test("a step keeps its output and its slot's volume, and removes the others", async t => {
+  const mounts = [
+    { type: MountType.VOLUME, target: '/cache', volumeLocality: VolumeLocality.PREFERRED },
+  ]
+  const container = { image: 'tool:1', mounts, preStart: { serviceImage: { name: 'site:1' } } }
+  const step = { ...JOB, spec: { container }, storage: { keepsVolumes: true } }
+  const { dir, inspect, controller, removed } = rig(t, step)
+  writeFileSync(`${dir}/table`, 'row')
+  const named = (digit: string): string => digit.repeat(64)
+  const [data, slot, cache] = [named('a'), named('b'), named('c')]
+  const [tmp, unwritten] = [named('d'), named('e')]
+  inspect.Mounts.push(
+    { Name: slot, Source: dir, Destination: '/slot' },
+    { Name: cache, Source: dir, Destination: '/cache' },
+    { Name: tmp, Source: dir, Destination: '/tmp' },
+    { Name: unwritten, Source: `${dir}/sub`, Destination: '/unwritten' },
+  )
+  inspect.HostConfig = { Mounts: [{ Source: slot }] }
+  const anonymousVolumes = volumeReport(aTask(step), await controller.observe())
+  t.same(anonymousVolumes, { names: { '/slot': slot } })
+  const task = aTask({ ...step, status: { state: TaskState.RUNNING, anonymousVolumes } })
+  Object.assign(inspect.State, { ...EXITED, ExitCode: 0 })
+  const seen = await controller.observe()
+  t.ok(hasUnreportedVolumes(task, seen))
+  t.same(volumeReport(task, seen), {
+    names: { '/slot': slot },
+    output: { names: { '/data': data } },
+  })
+  await controller.remove(leavesVolumes(task, seen))
+  t.same(removed, ['container without volumes', cache, tmp, unwritten])
+})
+
+t.test("a command with --rm still reports its writes to its slot's volume", async t => {
+  const command = { ...JOB, keepsOutput: false, oneOffSource: { serviceId: 'web' } }
+  const { dir, inspect, controller } = rig(t, command)
+  inspect.HostConfig = { Mounts: [{ Source: 'a'.repeat(64) }] }
+  writeFileSync(`${dir}/table`, 'row')
+  Object.assign(inspect.State, { ...EXITED, ExitCode: 0 })
+  t.same(volumeReport(aTask(command), await controller.observe()), {
+    names: { '/data': 'a'.repeat(64) },
+  })
+})

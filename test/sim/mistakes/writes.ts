@@ -40,6 +40,12 @@ export const WRITES: readonly Mistake[] = [
     edits: [edit('manager/state/delete-service.ts', 'recordRemovedService(tx, service)', '')],
   },
   {
+    name: "a scheduled run's writes are removed with its task",
+    scenario: 'acknowledged-writes',
+    reports: /is on no disk/,
+    edits: [edit('services/data/job-output.ts', '!oneOff?.discardsOutput', '!spec.schedule')],
+  },
+  {
     name: "a task abandons the writes in a lost node's anonymous volume",
     scenario: 'acknowledged-writes',
     reports: /is neither live nor listed/,

@@ -2,14 +2,20 @@
 // starts, while it runs and when it is stopped, even if its node is cut off from the managers.
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { type Random, randomBelow } from '../../../runtime/random.ts'
+import { isStepTask } from '../../../services/release/pre-start.ts'
 import type { SimulatedCluster } from '../../histories/cluster.ts'
 import { sha256 } from '../../histories/node-requests.ts'
 import { mountsOf, type SimulatedNode } from '../../histories/node.ts'
 
 const WRITE_MS = 3_000
 const CRASH_MS = 800
+const JOB_MS = 4_000
+const JOB_FAILURE_ODDS = 0.4
 /** Most stops outlast a request to a node, so an operation that does not wait loses a write. */
 const STOPS_MS = [0, 1_500, 4_000]
+
+/** The image of jobs and steps. It declares a volume, which no slot keeps. */
+export const TOOL = { image: 'tool:1', target: '/out' } as const
 
 export interface Place {
   readonly node: SimulatedNode
@@ -19,6 +25,8 @@ export interface Place {
 export interface DataClaim extends Place {
   readonly service: string
   readonly isAnonymous: boolean
+  /** Whether it is the volume of a job's or step's own image. */
+  readonly isOutput: boolean
 }
 
 export interface Write extends DataClaim {
@@ -49,6 +57,9 @@ export class Containers {
     this.#cluster = cluster
     this.#random = random
     for (const node of cluster.nodes) {
+      const { outcome } = node
+      node.imageVolumes.set(TOOL.image, [TOOL.target])
+      node.outcome = task => (imageOf(task) === TOOL.image ? TaskState.RUNNING : outcome(task))
       node.pull = task => (imageOf(task).includes(':missing') ? 'missing' : 'done')
       node.stopMs = ({ id }) => {
         const container = this.#containers.get(id)
@@ -89,10 +100,15 @@ export class Containers {
     const container: Container = { node, stopMs, task, state: TaskState.RUNNING }
     this.#containers.set(task.id, container)
     this.#write(container)
-    if (!imageOf(task).includes(':crashes')) return
-    this.#cluster.clock.after(CRASH_MS, () => {
-      if (container.state === TaskState.RUNNING) node.report(task, TaskState.FAILED)
-    })
+    const exit = (afterMs: number, state: TaskState): void =>
+      void this.#cluster.clock.after(afterMs, () => {
+        if (container.state === TaskState.RUNNING) node.report(task, state)
+      })
+    if (imageOf(task).includes(':crashes')) exit(CRASH_MS, TaskState.FAILED)
+    else if (imageOf(task) === TOOL.image) {
+      const fails = !isStepTask(task) && this.#random.next() < JOB_FAILURE_ODDS
+      exit(JOB_MS, fails ? TaskState.FAILED : TaskState.COMPLETE)
+    }
   }
 
   /** Removes the containers of deleted tasks, by default with the anonymous volumes they created. */
@@ -103,8 +119,9 @@ export class Containers {
       if (node.tasks.has(task.id)) continue
       if (state === TaskState.RUNNING) this.#write(container)
       this.#containers.delete(task.id)
-      for (const { volume, isAnonymous } of volumesOf(container))
-        if (isAnonymous && !task.storage?.keepsVolumes) node.disk.volumes.delete(volume)
+      for (const { volume, isAnonymous, isOutput } of volumesOf(container))
+        if (isAnonymous && !(isOutput ? task.keepsOutput : task.storage?.keepsVolumes))
+          node.disk.volumes.delete(volume)
     }
   }
 
@@ -128,10 +145,12 @@ export class Containers {
 const imageOf = ({ spec }: Task): string => spec?.container?.image ?? ''
 
 function volumesOf({ node, task }: Container): readonly DataClaim[] {
-  return mountsOf(task).map(({ source, target }) => ({
+  const declared = imageOf(task) === TOOL.image ? [{ source: '', target: TOOL.target }] : []
+  return [...mountsOf(task), ...declared].map(({ source, target }) => ({
     node,
     service: task.serviceName,
     isAnonymous: source === '',
+    isOutput: target === TOOL.target,
     volume: source || (task.storage?.inheritedVolumes[target] ?? sha256(`${task.id} ${target}`)),
   }))
 }

@@ -6,12 +6,16 @@ import type { SimulatedCluster } from '../../histories/cluster.ts'
 import { type Containers, type DataClaim, type Place, type Write, writesIn } from './containers.ts'
 
 export class WriteOracle {
-  readonly stats = { checks: 0, 'writes live': 0, 'writes set aside': 0, 'writes given up': 0 }
+  readonly stats = {
+    checks: 0,
+    'writes live': 0,
+    'writes set aside': 0,
+    'writes given up': 0,
+    'writes of jobs': 0,
+  }
   readonly #cluster: SimulatedCluster
   readonly #containers: Containers
   readonly #removed = new Set<string>()
-  /** The anonymous volumes of the replicas that the user has removed. They must stay on disk. */
-  readonly #released = new Set<string>()
   #isIgnored: (service: string) => boolean = () => false
 
   constructor(cluster: SimulatedCluster, containers: Containers) {
@@ -24,12 +28,6 @@ export class WriteOracle {
     const mounted = this.#containers.mounted().filter(({ service }) => !this.#isIgnored(service))
     const live = new Set(mounted.flatMap(writesIn))
     for (const id of ids) if (!live.has(id)) this.#removed.add(id)
-  }
-
-  /** The user has asked to remove replicas of these services. */
-  release(isAffected: (service: string) => boolean): void {
-    for (const { service, volume, isAnonymous } of this.#containers.writes)
-      if (isAnonymous && isAffected(service)) this.#released.add(volume)
   }
 
   /** The services of a sealed copy: their writes need not be kept. */
@@ -71,16 +69,12 @@ export class WriteOracle {
   async assertReachable(): Promise<void> {
     const setAside = await this.listSetAside()
     const mounted = this.#containers.mounted()
-    for (const { volume } of mounted) this.#released.delete(volume)
-    const released = this.#everywhere().filter(({ volume }) => this.#released.has(volume))
     this.assertStored()
-    this.#assertIn(
-      [...mounted, ...setAside, ...released],
-      'is neither live nor listed as set aside',
-    )
+    this.#assertIn([...mounted, ...setAside], 'is neither live nor listed as set aside')
     const liveIds = new Set(mounted.flatMap(writesIn))
     const asideIds = new Set(setAside.flatMap(writesIn)).difference(liveIds)
     this.stats.checks += 1
+    this.stats['writes of jobs'] = this.#containers.writes.filter(each => each.isOutput).length
     this.stats['writes live'] = liveIds.size
     this.stats['writes set aside'] = asideIds.size
     this.stats['writes given up'] = this.#containers.writes.length - liveIds.size - asideIds.size

@@ -5,7 +5,7 @@ import { SimulatedCluster } from '../../histories/cluster.ts'
 import type { Repositories } from '../../histories/node-backups.ts'
 import { addBackupSecret } from '../../support/backup-secret.ts'
 import type { Report } from '../run.ts'
-import { Containers } from './containers.ts'
+import { Containers, type DataClaim } from './containers.ts'
 import { FAULTS, Faults } from './faults.ts'
 import { WriteOracle } from './oracle.ts'
 import { User } from './user.ts'
@@ -64,7 +64,7 @@ class Episode {
     this.#containers = containers
     this.#oracle = oracle
     this.#faults = new Faults({ cluster, containers, random, record })
-    this.#user = new User({ cluster, containers, oracle, random, trace })
+    this.#user = new User({ cluster, containers, oracle, random, trace, hasJobs: seed % 2 === 1 })
   }
 
   async play(): Promise<Report> {
@@ -129,7 +129,7 @@ class Episode {
 
   /** Every seed loses a node with an anonymous volume. The next actions often overlap with that. */
   async #loseNode(): Promise<void> {
-    const { node } = this.#pick(this.#containers.mounted().filter(each => each.isAnonymous))
+    const { node } = this.#pick(this.#replicaVolumes().filter(each => each.isAnonymous))
     this.#faults.inject(this.#pick(['partition', 'power cut']), node, NODE_LOSS_MS)
     await this.#cluster.run(this.#pick([10_000, NODE_LOSS_MS - 5_000, NODE_LOSS_MS]))
   }
@@ -144,10 +144,14 @@ class Episode {
   /** An operation that a fault has delayed may still hold the stack at first. */
   async #deploy(): Promise<void> {
     for (let attempt = 0; attempt < DEPLOYS_MAX; attempt++) {
-      if ((await this.#user.deploy()) && this.#containers.mounted().length >= VOLUMES_MIN) return
+      if ((await this.#user.deploy()) && this.#replicaVolumes().length >= VOLUMES_MIN) return
       await this.#cluster.run(QUIET_MS)
     }
     throw new Error('the stack does not run, although the faults have ended')
+  }
+
+  #replicaVolumes(): readonly DataClaim[] {
+    return this.#containers.mounted().filter(({ isOutput }) => !isOutput)
   }
 
   #countAction(name: string, hasSucceeded: boolean | undefined): void {

@@ -6,7 +6,7 @@ import { type Random, randomBelow } from '../../../runtime/random.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import { type SimulatedCluster, STACK } from '../../histories/cluster.ts'
 import { BACKUP_SECRET } from '../../support/backup-secret.ts'
-import { type Containers, writesIn } from './containers.ts'
+import { type Containers, TOOL, writesIn } from './containers.ts'
 import type { WriteOracle } from './oracle.ts'
 
 const NAMED = [`${STACK}_data`, `${STACK}_uploads`]
@@ -23,6 +23,8 @@ export interface UserDeps {
   readonly containers: Containers
   readonly oracle: WriteOracle
   readonly random: Random
+  /** Whether the stack also has a scheduled job and a `pre_start` step. */
+  readonly hasJobs: boolean
   readonly trace: (line: string) => void
 }
 
@@ -89,14 +91,14 @@ export class User {
     },
     'stack stop': () => this.#run(`stack stop ${STACK} ${WAIT}`),
     'stack rm': async () => {
-      const isRemoved = await this.#removingReplicas(`stack rm ${STACK} ${WAIT}`)
+      const isRemoved = await this.#run(`stack rm ${STACK} ${WAIT}`)
       if (this.#chance(0.3)) await this.#run(`volume rm ${this.#pick(NAMED)}`)
       await this.deploy()
       return isRemoved
     },
     'service rm': async () => {
       const service = `${STACK}_${this.#pick(['db', 'queue'])}`
-      const isRemoved = await this.#removingReplicas(`service rm ${service} ${WAIT}`, service)
+      const isRemoved = await this.#run(`service rm ${service} ${WAIT}`)
       if (this.#chance(0.7)) await this.deploy()
       return isRemoved
     },
@@ -122,13 +124,25 @@ export class User {
   }
 
   async deploy(tag = 'good', flags = '', queue = 'queue'): Promise<boolean> {
-    const { cluster } = this.#deps
+    const { cluster, hasJobs } = this.#deps
     const { checkpoint, hasWal, failsOver } = this.#traits
     const image = `store:${tag}-${++this.#releases}`
     const deploy = { update_config: { monitor: '2s' } }
+    const steps = hasJobs && { pre_start: [{ image: TOOL.image, command: 'migrate' }] }
+    const report = {
+      image: TOOL.image,
+      restart: 'on-failure',
+      'x-skein': { schedule: '@every 30s' },
+    }
     const services = {
+      ...(hasJobs && { report }),
       db: { image, volumes: ['data:/data', ...(hasWal ? ['/wal'] : [])], deploy },
-      web: { image: `site:${this.#releases >> 1}`, volumes: ['uploads:/uploads'], deploy },
+      web: {
+        image: `site:${this.#releases >> 1}`,
+        volumes: ['uploads:/uploads'],
+        deploy,
+        ...steps,
+      },
       [queue]: { image, volumes: ['/queue'], deploy: { ...deploy, replicas: QUEUE_REPLICAS } },
     }
     const policy = { backup: { ...BUCKET, every: '1m' }, failover: { after: '1m' } }
@@ -210,13 +224,6 @@ export class User {
     )
     const isListed = cluster.store.view(tx => tx.byName('stack', COPY).length > 0)
     if (left && !isListed) throw new Error(`the copy has left ${left.volume} on ${left.node.id}`)
-  }
-
-  /** The command removes replicas, whose anonymous volumes then remain as unused volumes. */
-  async #removingReplicas(line: string, service?: string): Promise<boolean> {
-    const isRemoved = await this.#run(line)
-    this.#deps.oracle.release(name => name === (service ?? name))
-    return isRemoved
   }
 
   /** Simulates the Docker API's removal of a volume: first its record, then every node's copy. */

@@ -26,6 +26,7 @@ t.test('random commands and faults lose no write', { timeout: LIMIT_MS }, async 
     'clone',
     'rename',
     'writes set aside',
+    'writes of jobs',
   ])
     t.ok(totals[name], `${name}: ${totals[name]}`)
 })

@@ -44,6 +44,7 @@ import {
   requireCapable,
   requireStopped,
 } from '../../../relocation/restore/in-place.ts'
+import { waitingWarnings } from '../../../relocation/restore/waiting.ts'
 import { backedUpData } from '../../../workloads/stack/backup/data.ts'
 
 interface Restoring {
@@ -187,7 +188,15 @@ function replaceData(
   const [volume = target] = beginRestore(tx, volumes, plan, planOf)
   const others = volumes.slice(1).map(each => `volume ${nameOf(each)} is restored with it`)
   const peers = obstacle ? [obstacle] : runningPeerWarnings(tx, volumes, homeId)
-  return { volume, warnings: [...others, ...stackWarning(tx, source, volumes), ...peers] }
+  return {
+    volume,
+    warnings: [
+      ...others,
+      ...stackWarning(tx, source, volumes),
+      ...waitingWarnings(tx, volumes),
+      ...peers,
+    ],
+  }
 }
 
 /** Lists the data of the volumes' stack that stays as it is, whether or not it has backups. */

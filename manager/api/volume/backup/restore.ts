@@ -125,7 +125,7 @@ export async function checkContainers(
   const names = store
     .view(tx => volumesTogether(tx, volume, home.id))
     .map(each => nameOf('volume', each))
-  if (force) return store.view(tx => recreationWarnings(tx, names, home.id))
+  if (force) return store.view(tx => recreationWarnings(tx, names, home.id, 'restore'))
   await requireRecreatable({ ...deps, openStream }, names, home.id, 'restore')
   return []
 }

@@ -8,6 +8,7 @@ import { relocationObstacle } from '../directories/limits.ts'
 import type { Tx } from '../../../state/store/types.ts'
 import { cancelBackups } from '../backup/requests.ts'
 import type { BackupSource } from '../backup/sources.ts'
+import { requireContainersKeepData } from '../container-volumes.ts'
 import { homeNodeId, isOutOfService } from './state.ts'
 import { mapBackups } from '../../../../services/backup/destinations.ts'
 import { busyReason } from '../move/request.ts'
@@ -73,6 +74,7 @@ export function beginRestore(
     const obstacle = relocationObstacle(tx, volume)
     if (obstacle !== '') throw new StatusError('FailedPrecondition', obstacle)
     const fromNodeId = homeNodeId(volume)
+    requireContainersKeepData(tx, name, { fromNodeId, toNodeId: plan.toNodeId })
     const { repository = '', secret = '', repositoryName } = plan.source ?? volume.backup ?? {}
     const {
       snapshot = '',

@@ -36,6 +36,7 @@ import {
   requireCapable,
   requireStopped,
 } from '../../../../relocation/restore/in-place.ts'
+import { waitingWarnings } from '../../../../relocation/restore/waiting.ts'
 import { chooseSet } from './choose.ts'
 import { listStack, requireStack } from './list.ts'
 import { restoreTargets, type StackRestoreTarget } from './targets.ts'
@@ -89,6 +90,7 @@ export async function restoreStack(
       ...restoreSettingsWarnings(tx, each, targetOf(each).backup.revision, mayView),
       ...copyWarnings(tx, targetOf(each).original, each, () => 'use --from another destination'),
     ])
+    const waiting = waitingWarnings(tx, members)
     const times = { takenAtMs: set.atMs, setAsideId: discard ? '' : id }
     const described = describeRestore(tx, stack, members, times, mapping !== undefined)
     const lost = [...nodeIds].filter(([from, to]) => from !== to).map(([from]) => from)
@@ -100,7 +102,7 @@ export async function restoreStack(
       planToken: checkedPlanToken(request, `stack ${name}`, [...facts, ...pairs.toSorted()]),
       volumes: begun,
       backup: set,
-      warnings: [...new Set([...notes, ...warnings, ...owners, ...changes])],
+      warnings: [...new Set([...notes, ...warnings, ...owners, ...changes, ...waiting])],
     }
   }
   const response = await (request.dryRun ? inDryRun(deps.store, begin) : deps.store.update(begin))
