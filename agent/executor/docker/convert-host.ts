@@ -47,7 +47,7 @@ export function hostBody(
  * Builds the log configuration. If the spec has options but no driver, the options apply to the
  * engine's default driver.
  */
-export function logConfig({ spec }: Task): Pick<HostBody, 'LogConfig'> {
+function logConfig({ spec }: Task): Pick<HostBody, 'LogConfig'> {
   const { name = '', options = {} } = spec?.logDriver ?? {}
   return name !== '' || isNonEmpty(options) ? { LogConfig: { Type: name, Config: options } } : {}
 }

@@ -10,7 +10,7 @@ import { requireRestrictions } from './restrictions.ts'
 export interface ContainerCreateDeps extends TimeZoneDeps {
   readonly adapter: EngineAdapter
   /** If undefined, containers get the engine's log settings. */
-  readonly logRotation?: Pick<LogRotation, 'apply' | 'prefetch'> | undefined
+  readonly logRotation?: Pick<LogRotation, 'apply'> | undefined
   /** The CPU capacity of the engine's host. */
   nanoCpus(): Promise<number>
   apiVersion(): Promise<string>

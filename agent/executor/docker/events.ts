@@ -34,7 +34,7 @@ interface EngineEvent {
    * millisecond.
    */
   readonly timeNano?: number
-  readonly Actor?: { readonly Attributes?: Readonly<Record<string, string>> }
+  readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> }
 }
 
 export interface EventsDeps extends LoopContext {
@@ -53,8 +53,8 @@ export interface EventListeners {
   readonly onChange: ChangeListener
   /** Called with the ID of a task in which the kernel OOM-killed a process. */
   readonly onOutOfMemory: (taskId: string) => void
-  /** Called when a network was created, changed or removed. */
-  readonly onNetwork: () => void
+  /** Called when a network was created, changed or removed, with its ID if it was just created. */
+  readonly onNetwork: (createdId: string | undefined) => void
   /** Called when a container joined or left the default bridge. Such an event has no task ID. */
   readonly onDefaultBridge?: ((containerId: string) => void) | undefined
 }
@@ -81,21 +81,20 @@ export async function followEvents(
       onChange(undefined)
       for await (const event of readJsonLines<EngineEvent>(stream)) {
         const action = event.Action?.split(':')[0] ?? ''
+        // The stream begins with earlier events, which may have been counted already.
+        const atMs = msOf(event.timeNano)
+        const openedAtMs = clock.now() - (clock.monotonic() - openedMs)
+        const isNew = atMs === undefined || atMs >= openedAtMs - CLOCK_SLACK_MS
         if (event.Type === 'network' && !ATTACHMENT_ACTIONS.has(action)) {
           stamp.networkChanged()
-          onNetwork()
+          onNetwork(isNew && action === 'create' ? event.Actor?.ID : undefined)
         }
         const { [TASK_ID]: taskId, name, container } = event.Actor?.Attributes ?? {}
         if (event.Type === 'network' && name === DEFAULT_BRIDGE && container)
           onDefaultBridge?.(container)
         if (!taskId) continue
         witness.observed(taskId, action)
-        // The stream begins with earlier events, which may have been counted already.
-        const atMs = msOf(event.timeNano)
-        if (
-          atMs === undefined ||
-          atMs >= clock.now() - (clock.monotonic() - openedMs) - CLOCK_SLACK_MS
-        ) {
+        if (isNew) {
           metrics.engineEvent(action)
           if (action === 'oom') onOutOfMemory(taskId)
         }

@@ -267,6 +267,7 @@ export class DockerExecutor implements Executor {
     onNode?: () => void,
     onDefaultBridge?: (containerId: string) => void,
   ): () => void {
+    const { log } = this.#deps
     const abort = new AbortController()
     this.#listeners.add(listener)
     const open = (signal: AbortSignal) => this.#adapter.events(signal)
@@ -276,8 +277,9 @@ export class DockerExecutor implements Executor {
           this.#facts.invalidate()
           this.#networkDefaults.invalidate()
           this.#logRotation?.invalidate()
-          // Prefetch the version, so that the next task does not have to wait for it.
+          // Prefetch these, so that the next task does not have to wait for them.
           this.#facts.version().catch(() => undefined)
+          if (this.#logRotation) detach(log, 'read log options', this.#logRotation.prefetch())
         }
         listener(taskId, atMs)
       },
@@ -285,18 +287,24 @@ export class DockerExecutor implements Executor {
         this.#outOfMemory.add(taskId)
         this.#deps.memory?.engineReportedKill(taskId)
       },
-      // Refresh the node's description, because it lists the engine's network configurations.
-      onNetwork: () => onNode?.(),
+      onNetwork: createdId =>
+        detach(log, 'describe networks', this.#networkChanged(createdId, onNode)),
       onDefaultBridge,
     }
     const deps = { ...this.#deps, open, stamp: this.networkStamp, witness: this.#witness }
     followEvents(deps, listeners, abort.signal).catch((error: unknown) =>
-      this.#deps.log.error('stopped watching Docker Engine events', { error: messageOf(error) }),
+      log.error('stopped watching Docker Engine events', { error: messageOf(error) }),
     )
     return () => {
       this.#listeners.delete(listener)
       abort.abort()
     }
+  }
+
+  /** The node's description lists the engine's networks and their routes, except for overlays. */
+  async #networkChanged(createdId: string | undefined, onNode?: () => void): Promise<void> {
+    const overlayId = createdId && (await this.#adapter.clusterNetworkOf(createdId).catch(() => ''))
+    if (!overlayId) onNode?.()
   }
 
   async cleanUp(taskIds: ReadonlySet<string>): Promise<void> {

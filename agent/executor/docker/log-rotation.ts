@@ -1,6 +1,7 @@
 // The engine's default log driver, json-file, never rotates logs. Skein adds rotation to new
 // containers unless the container or the engine configures logging.
 // @see docs/operations/disk.md
+import pLimit from 'p-limit'
 import { hasCode, messageOf } from '../../../runtime/errors.ts'
 import { asObject } from '../../../runtime/json.ts'
 import type { Log } from '../../../runtime/log.ts'
@@ -23,6 +24,7 @@ export interface LogRotationDeps {
 
 export class LogRotation {
   readonly #deps: LogRotationDeps
+  readonly #mutex = pLimit(1)
   #isEngineConfigured: Promise<boolean> | undefined
 
   constructor(deps: LogRotationDeps) {
@@ -34,9 +36,13 @@ export class LogRotation {
     this.#isEngineConfigured = undefined
   }
 
-  /** Reads the engine's log options if apply() will need them. Errors are left to apply(). */
-  async prefetch(image: string, hostConfig: object, platform: string): Promise<void> {
-    await this.apply({ Image: image, HostConfig: hostConfig }, platform).catch(() => undefined)
+  /**
+   * Reads the engine's log options before a task needs them, from a container without an image. If
+   * that fails, apply() tries again with the task's image.
+   */
+  async prefetch(): Promise<void> {
+    if (this.#deps.settings.taskLogMaxSize === 'off' || this.#isEngineConfigured) return
+    await this.#sharedProbe('', '').catch(() => undefined)
   }
 
   /** Returns a container create request with log rotation added, if it applies. */
@@ -58,12 +64,7 @@ export class LogRotation {
       if (shared !== undefined) return shared
     }
     try {
-      return await (this.#isEngineConfigured = this.#probe(image, platform).catch(
-        (error: unknown) => {
-          this.invalidate()
-          throw error
-        },
-      ))
+      return await this.#sharedProbe(image, platform)
     } catch (error) {
       if (hasCode(error, 'Unavailable', 'DeadlineExceeded', 'Aborted', 'NotFound')) throw error
       // If the error also applies to the task's container, its create call reports the error.
@@ -72,6 +73,17 @@ export class LogRotation {
       })
       return true
     }
+  }
+
+  #sharedProbe(image: string, platform: string): Promise<boolean> {
+    // Two probes must not overlap, because they use the same name.
+    const probe: Promise<boolean> = this.#mutex(() => this.#probe(image, platform)).catch(
+      (error: unknown) => {
+        if (this.#isEngineConfigured === probe) this.invalidate()
+        throw error
+      },
+    )
+    return (this.#isEngineConfigured = probe)
   }
 
   /**

@@ -9,7 +9,6 @@ import type { TaskObjects } from '../types.ts'
 import { withInheritedVolumes } from './anonymous-volumes.ts'
 import type { TaskDeps } from './controller-deps.ts'
 import { containerSpec, createBody } from './convert.ts'
-import { logConfig } from './convert-host.ts'
 import { createContainer } from './create.ts'
 import { phaseOf, runFailure } from './failure.ts'
 import { HOSTS, hostsFile } from './hosts-file.ts'
@@ -102,13 +101,11 @@ export class ContainerPreparer {
     await connectRemaining(adapter, id, { networking, apiVersion }).catch(failAs('network'))
   }
 
-  /** Also does the work that only needs the image, while the networks are still being set up. */
   async #provideImages(task: Task, signal: AbortSignal): Promise<PulledImages> {
-    const { images, logRotation, tracker } = this.#deps
+    const { images, tracker } = this.#deps
     const spec = containerSpec(task)
     const image = await pullImages(images, task.id, spec, signal).catch(failAs('image'))
     if (image.id !== undefined) tracker?.used(image.id)
-    await logRotation?.prefetch(image.reference, logConfig(task), spec.platform)
     return image
   }
 

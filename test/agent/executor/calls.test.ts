@@ -9,8 +9,6 @@ import { DockerController } from '../../../agent/executor/docker/controller.ts'
 import type { Engine, EngineApiRequest } from '../../../agent/executor/docker/engine.ts'
 import { EngineInfoCache } from '../../../agent/executor/docker/engine-facts.ts'
 import { LocalNetworks } from '../../../agent/executor/docker/local-networks.ts'
-import { LogRotation } from '../../../agent/executor/docker/log-rotation.ts'
-import { NO_NETWORKING } from '../../../agent/network/types.ts'
 import { make } from '../../../proto/codec.ts'
 import { MountType, type Task, TaskState, v1 } from '../../../proto/index.ts'
 import { SimClock } from '../../../runtime/clock.ts'
@@ -22,7 +20,7 @@ import { aTask } from '../builders.ts'
 const signal = new AbortController().signal
 
 /** @param imageId the required image ID. The container's actual image ID is `sha256:1`. */
-function rig(task: Task, exists = false, imageId?: string, deps: object = {}) {
+function rig(task: Task, exists = false, imageId?: string) {
   const calls: string[] = []
   let status = exists ? 'exited' : ''
   let hostname: string | undefined
@@ -63,7 +61,6 @@ function rig(task: Task, exists = false, imageId?: string, deps: object = {}) {
       outOfMemory: new Set(),
       processes: { hasExited: () => false, isRunning: () => on.runs },
       apiVersion: async () => '1.41',
-      ...deps,
     } as unknown as ConstructorParameters<typeof DockerController>[2],
   )
   return { controller, calls, on }
@@ -77,26 +74,6 @@ t.test('a new task takes one call to create, one to start and one to inspect', a
   await controller.start()
   t.match(await controller.observe(), { phase: 'running', container: { pid: 7 } })
   t.strictSame(calls, ['create container', 'start container', 'inspect container'])
-})
-
-t.test("reads the engine's log options once, while the networks are being set up", async t => {
-  const steps: string[] = []
-  const adapter = {
-    create: async () => ({ Id: String(steps.push('probe')) }),
-    inspect: async () => ({ HostConfig: { LogConfig: { Type: 'json-file' } } }),
-    remove: async () => undefined,
-  } as unknown as EngineAdapter
-  const settings = { taskLogMaxSize: '10m', taskLogMaxFiles: 3 }
-  const logRotation = new LogRotation({ adapter, log: new MemoryLog(), settings })
-  const prepare = async (): Promise<unknown> => {
-    await new Promise(resolve => setImmediate(resolve))
-    steps.push('networks')
-    return NO_NETWORKING
-  }
-  const task = aTask({ networks: [{ networkId: 'n', address: '10.0.0.2' }] })
-  const { controller } = rig(task, false, undefined, { logRotation, networks: { prepare } })
-  await controller.prepare(signal)
-  t.strictSame(steps, ['probe', 'networks'])
 })
 
 t.test("a container gets its slot's host name, and reports the one that it has", async t => {

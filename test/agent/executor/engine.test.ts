@@ -243,9 +243,9 @@ t.test(
         opened += 1
         const timeNano = 5e15 + 500_000
         const event = (Action: string, id?: string, Type = 'container') =>
-          `${JSON.stringify({ Type, Action, timeNano: id === 'c' ? Date.now() * 1e6 : timeNano, Actor: { Attributes: { 'io.skein.task.id': id } } })}\n`
+          `${JSON.stringify({ Type, Action, timeNano: id === 'c' ? Date.now() * 1e6 : timeNano, Actor: { ID: id, Attributes: { 'io.skein.task.id': Type === 'container' ? id : undefined } } })}\n`
         response.write(event('start') + event('start', 'a') + event('oom', 'b'))
-        response.write(event('create', undefined, 'network') + event('oom', 'c'))
+        response.write(event('create', opened === 1 ? 'old' : 'c', 'network') + event('oom', 'c'))
         response.write(event('connect', undefined, 'network'))
         if (opened === 1) setTimeout(() => response.destroy(), 20)
       },
@@ -255,7 +255,7 @@ t.test(
     const oom: string[] = []
     const stamp = new NetworkStamp()
     const stamps: (number | undefined)[] = []
-    let networks = 0
+    const networks: (string | undefined)[] = []
     const stop = new AbortController()
     const adapter = new EngineAdapter(on.engine, systemClock)
     const following = followEvents(
@@ -275,7 +275,7 @@ t.test(
           stamps.push(stamp.value)
         },
         onOutOfMemory: id => oom.push(id),
-        onNetwork: () => (networks += 1),
+        onNetwork: id => networks.push(id),
       },
       stop.signal,
     )
@@ -284,7 +284,7 @@ t.test(
     await following
     t.strictSame(seen, [undefined, 'a', 'b', 'c', undefined, 'a', 'b', 'c'])
     t.strictSame(oom, ['c', 'c'], 'without the event from before the connection')
-    t.equal(networks, 2)
+    t.strictSame(networks, [undefined, 'c'], 'only a network that was just created has its ID')
     t.strictSame([...stamps, stamp.value], [1, 1, 1, 2, 4, 4, 4, 5, undefined])
     // Only start events forward their timestamp. Other events always require inspecting the
     // container.

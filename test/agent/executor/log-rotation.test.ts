@@ -14,11 +14,13 @@ import { systemHostPaths } from '../../../runtime/host-paths.ts'
 const ROTATED = { Type: 'json-file', Config: { 'max-size': '10m', 'max-file': '3' } }
 
 function rig(taskLogMaxSize = '10m') {
-  const engine = { LogConfig: { Type: 'json-file', Config: {} }, creates: 0 }
+  const engine = { LogConfig: { Type: 'json-file', Config: {} }, creates: 0, needsImage: false }
   const containers = new Map<string, unknown>()
   const adapter = {
     create: async (name: string, body: { Image: string; HostConfig: { LogConfig?: object } }) => {
       if (body.Image === 'gone') throw new StatusError('NotFound', 'No such image: gone')
+      if (body.Image === '' && engine.needsImage)
+        throw new StatusError('InvalidArgument', 'no image')
       engine.creates += 1
       containers.set(name, body.HostConfig.LogConfig)
       return { Id: name }
@@ -73,4 +75,22 @@ t.test('an image that was just removed causes a retry, and affects no other task
   const gone = create(undefined, 'gone').catch(error => runFailure('gone', toStatusError(error)))
   t.strictSame(await create(), ROTATED)
   t.match(await gone, { code: 'Aborted', reason: 'image' })
+})
+
+t.test('probes ahead of the first task, or with its image if the engine requires one', async t => {
+  const { engine, containers, logRotation, create } = rig()
+  await logRotation.prefetch()
+  t.equal(containers.size, 0)
+  engine.creates = 0
+  t.strictSame(await create(), ROTATED)
+  t.equal(engine.creates, 1)
+  const strict = rig()
+  strict.engine.needsImage = true
+  t.strictSame(await Promise.all([strict.logRotation.prefetch(), strict.create()]), [
+    undefined,
+    ROTATED,
+  ])
+  const off = rig('off')
+  await off.logRotation.prefetch()
+  t.equal(off.engine.creates, 0)
 })
