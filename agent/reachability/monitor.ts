@@ -18,11 +18,18 @@ import {
 import {
   endpointKey,
   endpointSubjects,
+  hasStartedTasks,
   pathKey,
   pathSubjects,
   type ProbeSubject,
 } from './subjects.ts'
-import type { EndpointReach, PathProber, ReachSnapshot, RecentTraffic } from './types.ts'
+import {
+  type EndpointReach,
+  NO_TRAFFIC,
+  type PathProber,
+  type ReachSnapshot,
+  type RecentTraffic,
+} from './types.ts'
 
 /** Bounds the size of the node's description. */
 const MAX_REPORTED_PEERS = 16
@@ -73,7 +80,9 @@ export class ReachabilityMonitor {
   /** Takes the managers' tables. May replace `snapshot`, without calling `changed`. */
   setTables(tables: AgentEndpointTables): void {
     const isFirst = this.#tables.networks.size === 0
+    const isFirstStart = !hasStartedTasks(this.#tables) && hasStartedTasks(tables)
     this.#tables = tables
+    if (isFirstStart) this.#loop.trigger()
     if (!isFirst) return
     // A restarted agent must not send traffic to a dead node until its first probe is lost.
     this.#derive(new Set())
@@ -121,6 +130,8 @@ export class ReachabilityMonitor {
   }
 
   async #traffic(): Promise<RecentTraffic | undefined> {
+    // Observing traffic takes two processes, which would compete with the first containers.
+    if (!hasStartedTasks(this.#tables)) return NO_TRAFFIC
     try {
       const traffic = await this.#deps.prober.traffic()
       this.#trafficError = ''

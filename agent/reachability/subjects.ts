@@ -105,6 +105,13 @@ export function endpointSubjects(
   )
 }
 
+/** Whether any endpoint may have connections. */
+export function hasStartedTasks({ networks }: AgentEndpointTables): boolean {
+  return networks
+    .values()
+    .some(({ endpoints }) => endpoints.some(row => row.state !== EndpointState.ENDPOINT_STARTING))
+}
+
 /** An UNREPLACED endpoint is not offered, but stands in for unreachable ones. */
 function mayGetTraffic(row: EndpointEntry): boolean {
   return isOffered(row) || row.state === EndpointState.ENDPOINT_UNREPLACED

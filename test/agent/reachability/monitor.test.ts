@@ -40,6 +40,7 @@ class ProbingNode {
   readonly keeper: TableKeeper
   readonly #numbers: readonly number[]
   traffic = NO_TRAFFIC
+  readings = 0
   isStarved = false
   reported: readonly UnreachablePeer[] = []
   proxy: ProxyState | undefined
@@ -50,7 +51,10 @@ class ProbingNode {
     const { clock, networks } = this
     this.#numbers = Array.from({ length: size }, (_, at) => at + 1)
     const prober: PathProber = {
-      traffic: async () => this.traffic,
+      traffic: async () => {
+        this.readings += 1
+        return this.traffic
+      },
       release: async () => undefined,
       probe: async ({ address }, seconds) => {
         this.probed.push(address)
@@ -154,6 +158,15 @@ t.test('avoids an unreachable node within 3 s, and reports it only if it stays s
   node.dropped.clear()
   await node.run(1_500)
   t.strictSame([node.balanced(), node.reported], ['t1,t2,t3', []])
+})
+
+t.test('observes traffic from the moment that the first task has started', async t => {
+  const starting = { state: EndpointState.ENDPOINT_STARTING }
+  const node = new ProbingNode(2).assign({ 1: starting, 2: starting })
+  await node.run(2_100)
+  t.equal(node.readings, 0)
+  await node.assign({ 1: starting }).run(100)
+  t.equal(node.readings, 1)
 })
 
 t.test('tries all endpoints of a service if none is reachable', async t => {
