@@ -19,7 +19,7 @@ import { convergeKernel } from './kernel/converge.ts'
 import { heldDevices } from './kernel/held.ts'
 import { hostAddresses, underlayMtu } from './kernel/host.ts'
 import type { NetworkMetrics, SyncKind } from './metrics.ts'
-import type { Firewall } from './nft/firewall.ts'
+import type { Firewall, FirewallResult } from './nft/firewall.ts'
 import { nftTables } from './nft/tables.ts'
 import type { PassResult, ReadyNetwork } from './pass-result.ts'
 import { type DataPlanePlan, isSkeinDevice, type NetworkPlan, withoutTunnel } from './plan/plan.ts'
@@ -93,7 +93,7 @@ export class FullPass {
    * @throws StatusError when the kernel cannot be read at all
    */
   async run(state: NetworkState, applied: unknown): Promise<FullPassOutcome> {
-    const { commands, dns, engine, firewall, holder, metrics, mtus, nodeName } = this.#deps
+    const { commands, engine, firewall, holder, metrics, mtus, nodeName } = this.#deps
     const devices = await readDevices(commands)
     const usable = await usablePlan(this.#deps, state, devices)
     const { plan, kept } = await holdPorts(holder, nodeName, usable, state.hostPorts)
@@ -145,9 +145,11 @@ export class FullPass {
       )
       return { ...done, ok: done.failures.size === 0 && listed.problem === undefined }
     })
-    // If one fails, the other must not overlap the next pass.
-    await Promise.allSettled([filtering, ensuring, sealing])
-    const [filter, ensured, seals] = await Promise.all([filtering, ensuring, sealing])
+    const listening = filtering.then(() => this.#timed('dns', () => this.#serveDns(programmed)))
+    // If one fails, the others must not overlap the next pass.
+    const steps = [filtering, ensuring, sealing, listening] as const
+    await Promise.allSettled(steps)
+    const [filter, ensured, seals, names] = await Promise.all(steps)
     this.#filterRevision += filter.changed.length
     if (isDrift) {
       metrics.repaired('engine', ensured.made)
@@ -162,16 +164,6 @@ export class FullPass {
     const routes = await this.#deps.routes.ensure(state, programmed)
     metrics.repaired('fdb', routes.repaired.length)
     this.#deps.repairs.note(routes.repaired)
-    const names = await this.#timed('dns', async () => {
-      const failed = await dns.listenOn(
-        programmed
-          .filter(network => network.ingress === undefined)
-          .flatMap(occupiedSubnets)
-          .map(({ gateway }) => gateway),
-        programmed.length > 0,
-      )
-      return { failed, ok: failed.length === 0 }
-    })
 
     await this.#deps.ingressRecord.save(programmed)
     const failed = new Map([
@@ -200,7 +192,9 @@ export class FullPass {
     const ready = new Map<string, ReadyNetwork>()
     for (const network of programmed) {
       const engineNetworks = this.#engineNames.get(network.id)
-      const isUsable = !disconnected.has(network.id) && !seals.failed.has(network.id)
+      const unfiltered = missingRules(network, filter)
+      if (unfiltered) failed.getOrInsert(network.id, unfiltered)
+      const isUsable = !unfiltered && !disconnected.has(network.id) && !seals.failed.has(network.id)
       if (engineNetworks !== undefined && isUsable)
         ready.set(network.id, { plan: network, engineNetworks })
     }
@@ -245,6 +239,17 @@ export class FullPass {
     }
   }
 
+  async #serveDns(
+    networks: readonly NetworkPlan[],
+  ): Promise<{ readonly failed: readonly string[]; readonly ok: boolean }> {
+    const gateways = networks
+      .filter(network => network.ingress === undefined)
+      .flatMap(occupiedSubnets)
+      .map(({ gateway }) => gateway)
+    const failed = await this.#deps.dns.listenOn(gateways, networks.length > 0)
+    return { failed, ok: failed.length === 0 }
+  }
+
   /**
    * Lists the engine's networks. A node without overlays skips the call, so that it does not depend
    * on the engine.
@@ -277,6 +282,19 @@ export class FullPass {
       throw toStatusError(error)
     }
   }
+}
+
+/** The `ip` table isolates all networks, and the `bridge` table the tasks on the ingress network. */
+function missingRules(
+  { name, ingress }: NetworkPlan,
+  { unloaded }: FirewallResult,
+): StatusError | undefined {
+  const cause = unloaded.ip ?? (ingress && unloaded.bridge)
+  if (cause === undefined) return undefined
+  return new StatusError(
+    'Unavailable',
+    `network ${name}: failed to load its firewall rules: ${cause}`,
+  )
 }
 
 /** Returns the parts of a plan that determine the state of the kernel. */

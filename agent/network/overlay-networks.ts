@@ -50,6 +50,8 @@ const RETRY_MS = 1_000
  * Interval at which to check for links that need probing. LinkWatch decides which links are due.
  */
 const LINKS_MS = 60_000
+/** Lets the containers of a new network start before its links are probed. */
+const LINKS_DEBOUNCE_MS = 1_500
 const STARTED_TIMEOUT_MS = 5_000
 /** How long the tunnel stays after a check, for slower peers and the encryption that follows. */
 const TUNNEL_CHECK_MS = 30_000
@@ -124,6 +126,7 @@ export class OverlayNetworks implements NodeNetworks {
     this.#linkLoop = new Loop({
       ...deps,
       name: 'network link probes',
+      debounceMs: LINKS_DEBOUNCE_MS,
       everyMs: LINKS_MS,
       pass: () => this.#probeLinks(),
     })
@@ -145,7 +148,8 @@ export class OverlayNetworks implements NodeNetworks {
     holder.gone(removed)
     holder.serve(relayedPorts(meshMembers(state.networks, state.nodeId), state.nodeId))
     for (const address of added) firewall.returned(address)
-    if (state.networks.size > (this.#state?.networks.size ?? 0)) this.#firewallLoop.trigger()
+    const hasNewNetwork = state.networks.size > (this.#state?.networks.size ?? 0)
+    if (hasNewNetwork) this.#firewallLoop.trigger()
     if (this.#state) dns.cached.tablesChanged(this.#state, state)
     this.#state = state
     this.#stranded.add(stranded, this.#generation)
@@ -156,7 +160,8 @@ export class OverlayNetworks implements NodeNetworks {
       state.nodeId,
       [...state.networks.values()].filter(table => !table.ingress),
     )
-    this.#loop.trigger()
+    // A node receives a network with its first task, which is waiting for it.
+    this.#loop.trigger(hasNewNetwork ? 0 : DEBOUNCE_MS)
   }
 
   async prepare(task: Task, timeoutMs: number): Promise<TaskNetworking> {

@@ -146,15 +146,13 @@ export async function applyKernel(
   ]
 }
 
+/** Runs one process for each network, so that a failure can be attributed to it. */
 async function setAll(commands: Commands, settings: readonly Sysctl[]): Promise<ApplyFailure[]> {
   const failures: ApplyFailure[] = []
-  for (const { networkId, key, value } of settings) {
-    const { code, stderr } = await commands.run(
-      ['sysctl', '-q', '-w', `${key}=${value}`],
-      undefined,
-      WRITE_TIMEOUT_MS,
-    )
-    if (code !== 0) failures.push({ networkId, message: `${key}=${value}: ${stderr.trim()}` })
+  for (const [networkId, own] of Map.groupBy(settings, ({ networkId }) => networkId)) {
+    const argv = ['sysctl', '-q', '-w', ...own.map(({ key, value }) => `${key}=${value}`)]
+    const { code, stderr } = await commands.run(argv, undefined, WRITE_TIMEOUT_MS)
+    if (code !== 0) failures.push({ networkId, message: stderr.trim().replaceAll('\n', '; ') })
   }
   return failures
 }

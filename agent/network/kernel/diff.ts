@@ -4,6 +4,7 @@ import { diffMeshRules } from './mesh-rules.ts'
 import { BRIDGE_FILTER, bridgesToKeep } from './bridge-filter.ts'
 import {
   ROUTE_PROTOCOL,
+  type BridgePort,
   type DeviceAddress,
   type FdbState,
   type KernelState,
@@ -117,17 +118,17 @@ function diffNetwork(have: KernelState, want: NetworkPlan): Batches {
   }
   if (want.receiver) diffVxlan(have, { ...want, ...want.receiver }, out)
   diffRoutes(bridge === undefined ? [] : have.routes, want, out)
-  out.bridge.push(...diffPorts(have.links, want))
+  out.bridge.push(...diffPorts([...have.links.values()], want))
   return out
 }
 
 /** Returns the commands that set missing hairpin flags on container ports. */
 export function diffPorts(
-  links: KernelState['links'],
+  ports: readonly BridgePort[],
   { balanced, bridge }: NetworkPlan,
 ): string[] {
   if (!balanced) return []
-  return [...links.values()]
+  return ports
     .filter(({ master, name, port }) => master === bridge && !isSkeinDevice(name) && !port?.hairpin)
     .map(({ name }) => `link set dev ${name}${HAIRPIN}`)
 }

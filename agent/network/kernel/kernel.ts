@@ -42,6 +42,8 @@ export interface LinkState {
   readonly port: PortState | undefined
 }
 
+export type BridgePort = Pick<LinkState, 'name' | 'master' | 'port'>
+
 export interface DeviceAddress {
   readonly address: string
   readonly prefix: number
@@ -136,10 +138,14 @@ function parseLink(row: JsonObject): LinkState {
  * Parses `bridge -j -d link show`, and returns the port flags by device.
  * @throws StatusError Internal
  */
-export function parsePorts(text: string): Map<string, PortState> {
+export function parsePorts(text: string): BridgePort[] {
   // A network card with a built-in switch is listed a second time, without flags.
   const ports = rows(text, 'bridge link').filter(row => 'hairpin' in row)
-  return new Map(ports.map(row => [asString(row['ifname']), parsePort(row)]))
+  return ports.map(row => ({
+    name: asString(row['ifname']),
+    master: asString(row['master']),
+    port: parsePort(row),
+  }))
 }
 
 function parsePort(flags: JsonObject): PortState {

@@ -5,7 +5,7 @@
 import { hasCode } from '../../../runtime/errors.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { isSkeinDevice } from '../plan/plan.ts'
-import { type LinkState, parseLinks, parsePorts } from './kernel.ts'
+import { type BridgePort, type LinkState, parseLinks, parsePorts } from './kernel.ts'
 import { show, showInNewProcess } from './show.ts'
 
 /** @throws StatusError when a tool is missing, hangs or fails */
@@ -16,14 +16,20 @@ export async function readLinks(commands: Commands): Promise<ReadonlyMap<string,
   ])
   const links = new Map([...parseLinks(all), ...parseLinks(bridges)])
   const hasOverlays = [...links.keys()].some(isSkeinDevice)
-  const [ports = ''] = hasOverlays ? await show(commands, 'bridge', ['link show']) : []
-  const flags = parsePorts(ports)
+  const ports = hasOverlays ? await readPorts(commands) : []
+  const flags = new Map(ports.map(({ name, port }) => [name, port]))
   for (const [name, link] of links) {
     const isUnknown = link.kind === '' && isSkeinDevice(name)
     const inspected = isUnknown ? await inspect(commands, name) : undefined
     links.set(name, inspected ?? { ...link, port: flags.get(name) })
   }
   return links
+}
+
+/** @throws the same errors as readLinks() */
+export async function readPorts(commands: Commands): Promise<readonly BridgePort[]> {
+  const [ports = ''] = await show(commands, 'bridge', ['link show'])
+  return parsePorts(ports)
 }
 
 /**

@@ -26,6 +26,8 @@ export interface FirewallResult {
   /** The components that were repaired, such as `table`. Empty if nothing differed. */
   readonly changed: readonly string[]
   readonly problems: readonly string[]
+  /** Why a table could not be loaded, by its family. */
+  readonly unloaded: Readonly<Partial<Record<NftTable['family'], string>>>
 }
 
 /**
@@ -41,6 +43,7 @@ export class Firewall {
   readonly #pendingFlushes = new Map<string, number>()
   /** The iptables accept rules that the most recently applied nftables tables require. */
   #blocks: readonly AcceptBlock[] = []
+  #hasApplied = false
 
   constructor(commands: Commands, portReuse?: PortReuseTable) {
     this.#portReuse = portReuse
@@ -56,18 +59,26 @@ export class Firewall {
   async apply(tables: NftTables): Promise<FirewallResult> {
     const changed: string[] = []
     const problems: string[] = []
-    const attempt = async (work: () => Promise<readonly string[]>): Promise<void> => {
+    const unloaded: Partial<Record<NftTable['family'], string>> = {}
+    const attempt = async (
+      work: () => Promise<readonly string[]>,
+      family?: NftTable['family'],
+    ): Promise<void> => {
       try {
         changed.push(...(await work()))
       } catch (error) {
         problems.push(`firewall: ${messageOf(error)}`)
+        if (family) unloaded[family] = messageOf(error)
       }
     }
-    await attempt(() => this.#bridge.apply(tables.bridge))
+    await attempt(() => this.#bridge.apply(tables.bridge), 'bridge')
     const { replacements } = this.#ip
-    await attempt(() => this.#ip.apply(tables.ip))
+    await attempt(() => this.#ip.apply(tables.ip), 'ip')
     // The table is replaced when the mesh is added or removed, and after the ruleset was flushed.
-    if (this.#ip.replacements !== replacements)
+    // An earlier agent's rules are removed in the first pass, when usually no task is waiting.
+    const isFirst = !this.#hasApplied && problems.length === 0
+    this.#hasApplied = true
+    if (isFirst || this.#ip.replacements !== replacements)
       await this.#portReuse?.apply(
         tables.ip?.parts.some(({ name }) => name === INGRESS_CHAIN) ?? false,
       )
@@ -76,7 +87,7 @@ export class Firewall {
       await attempt(async () =>
         (await placeBlock(this.#commands, block)) ? [block.chain.toLowerCase()] : [],
       )
-    return { changed, problems: [...new Set(problems)] }
+    return { changed, problems: [...new Set(problems)], unloaded }
   }
 
   /**

@@ -38,11 +38,11 @@ export class ManagedNftTable {
    */
   async apply(table: NftTable | undefined): Promise<readonly string[]> {
     if (table === undefined) return this.#remove()
+    const change = this.#loaded && changeOf(this.#loaded.table, table)
+    if (change === undefined) return this.#replace(table)
     await this.#checkForDrift()
     if (this.#loaded === undefined) return this.#replace(table)
-    const change = changeOf(this.#loaded.table, table)
-    if (change?.text === '') return []
-    if (change === undefined) return this.#replace(table)
+    if (change.text === '') return []
     await this.#change(this.#commands, this.#loaded, table, change)
     return ['table']
   }

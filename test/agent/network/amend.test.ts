@@ -155,7 +155,7 @@ t.test('applies a change before running a check that is due', async t => {
   t.ok(looked > 0 && ran.slice(0, looked).includes('nft -f -'), ran.join('\n'))
 })
 
-t.test('reads only the links when a container starts', async t => {
+t.test('reads only the bridge ports when a container starts', async t => {
   const here: Place = { node: 'h1', state: EndpointState.ENDPOINT_READY }
   const w = await settled([here])
   t.teardown(() => w.networks.stop())
@@ -165,10 +165,5 @@ t.test('reads only the links when a container starts', async t => {
   w.kernel.ran.length = 0
   await w.during(100, w.networks.started(task('t0', ['network-5', '10.5.0.2'])))
   t.equal(w.kernel.links.get('veth1')?.port.hairpin, true)
-  t.strictSame(w.kernel.ran, [
-    'ip link show',
-    'ip link show type bridge',
-    'bridge link show',
-    'bridge -force -batch -',
-  ])
+  t.strictSame(w.kernel.ran, ['bridge link show', 'bridge -force -batch -'])
 })

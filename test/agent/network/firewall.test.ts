@@ -65,7 +65,7 @@ t.test('only traffic inside the cluster is accepted before the user’s rules', 
   t.strictSame((await firewall.apply(tableOf(1))).changed, ['docker-user'])
   kernel.dockerUser = undefined
   kernel.forward = []
-  t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [] })
+  t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [], unloaded: {} })
   t.strictSame(kernel.forward, [], 'nothing is added without the engine’s chains')
 })
 
@@ -80,7 +80,7 @@ t.test('displaced rules are moved back, without a moment in which they are missi
   kernel.forward.splice(1, 0, engines)
   kernel.dockerUser?.unshift(users)
   kernel.ran.length = 0
-  t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [] })
+  t.strictSame(await firewall.apply(tableOf(1)), { changed: [], problems: [], unloaded: {} })
   t.strictSame(kernel.forward.slice(1, 3), [fromOutside(2), engines])
   t.equal(kernel.forward.length, 4)
   t.strictSame(kernel.dockerUser, [...withinCluster(2), users, '-A DOCKER-USER -j RETURN'])

@@ -65,6 +65,47 @@ t.test('creates the engine network while the packet filter loads, and waits for 
   await w.networks.stop()
 })
 
+t.test('no task starts until the rules that isolate its network are loaded', async t => {
+  const w = new World()
+  let rejected: string | undefined = 'ip'
+  const run = w.kernel.run.bind(w.kernel)
+  w.kernel.run = async (argv, input) =>
+    input?.startsWith(`add table ${rejected} skein\n`) === true
+      ? { code: 1, stdout: '', stderr: 'Error: Could not process rule' }
+      : run(argv, input)
+  const endpoints = [aTask('b', '10.7.0.2', 'h1', { serviceId: 'web' })]
+  const onIngress = task('b', ['network-7', '10.7.0.2'])
+  w.networks.update(aState([aTable(5, ['h1']), ingress({ endpoints })]))
+  t.match(await w.during(200, w.networks.prepare(onN5, 100)), {
+    code: 'Unavailable',
+    message: /^network n5: failed to load its firewall rules: .*Could not process rule/,
+  })
+  t.equal(w.networks.applied().problems.length, 1)
+  rejected = 'bridge'
+  w.kernel.bridgeTable = undefined
+  await w.pass(1_100)
+  t.match(await w.during(200, w.networks.prepare(onN5, 100)), { dns: ['10.5.0.254'] })
+  t.match(await w.during(200, w.networks.prepare(onIngress, 100)), { code: 'Unavailable' })
+  rejected = undefined
+  t.match(await w.during(2_000, w.networks.prepare(onIngress, 2_000)), {
+    attachments: [{ engineNetwork: '0.n7' }],
+  })
+  await w.networks.stop()
+})
+
+t.test('a task waits for no timer, and for few commands, on another new network', async t => {
+  const w = new World()
+  w.networks.update(aState([aTable(6, ['h1', 'h2'])]))
+  await w.pass(3_000)
+  w.kernel.ran.length = 0
+  w.networks.update(aState([aTable(6, ['h1', 'h2']), aTable(5, ['h1', 'h3'])], 2))
+  t.match(await w.during(0, w.networks.prepare(onN5, 0.5)), { dns: ['10.5.0.254'] })
+  await w.pass(1_000)
+  const count = (start: string): number => w.kernel.ran.filter(it => it.startsWith(start)).length
+  t.strictSame(['sysctl -q', 'nft', 'ping'].map(count), [1, 2, 0])
+  await w.networks.stop()
+})
+
 t.test('the networks are settled once DNS is serving, or after the timeout', async t => {
   const w = new World()
   await w.networks.settled(0)

@@ -356,10 +356,11 @@ export class KernelModel implements Commands {
 
   #sysctl(args: readonly string[]): CommandResult {
     if (args[0] === '-q') {
-      const [key = '', value = ''] = (args[2] ?? '').split('=')
-      if (!this.sysctls.has(key)) return { code: 1, stdout: '', stderr: `cannot stat ${key}` }
-      this.sysctls.set(key, value)
-      return OK
+      let stderr = ''
+      for (const [key = '', value = ''] of args.slice(2).map(arg => arg.split('=')))
+        if (this.sysctls.has(key)) this.sysctls.set(key, value)
+        else stderr += `sysctl: cannot stat ${key}\n`
+      return { code: stderr === '' ? 0 : 1, stdout: '', stderr }
     }
     const lines = args
       .slice(1)

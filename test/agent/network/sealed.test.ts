@@ -43,14 +43,25 @@ t.test('seals only sealed networks, repairs the seal, and removes it with the ne
 t.test('a network that cannot be sealed starts no container, and delays no other', async t => {
   for (const tool of ['tc', 'nft']) {
     const w = node()
-    w.kernel.missing.add(tool)
+    // Only the seal lacks the tool. Without any of its rules, the other network would wait too.
+    let isMissing = true
+    const run = w.kernel.run.bind(w.kernel)
+    w.kernel.run = async (argv, input) => {
+      if (
+        isMissing &&
+        argv[0] === tool &&
+        (tool === 'tc' || input?.includes('skein_sealed') === true)
+      )
+        throw new Error(`${tool} is not installed`)
+      return run(argv, input)
+    }
     const [rejected, other] = [onN5, onN6].map(each => w.networks.prepare(each, 500))
     t.match(await w.during(600, Promise.allSettled([rejected, other])), [
       { reason: { message: `network n5: failed to seal it: ${tool} is not installed` } },
       { status: 'fulfilled' },
     ])
-    if (tool === 'tc') t.equal(w.networks.applied().revision, 1)
-    w.kernel.missing.clear()
+    t.equal(w.networks.applied().revision, 1)
+    isMissing = false
     t.match(await w.during(6_000, w.networks.prepare(onN5, 6_000)), { dns: ['10.5.0.254'] })
   }
 })
