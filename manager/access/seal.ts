@@ -27,7 +27,7 @@ import { sealedNetwork } from '../../services/seal/network.ts'
 import type { SealContext } from '../../services/seal/rule.ts'
 import { sealedService } from '../../services/seal/service.ts'
 import { serviceOfMode } from '../../services/service/joined.ts'
-import { cloneOf, pathObstacle, sealedCopies, unsealingNodes } from '../state/copies.ts'
+import { cloneOf, sealedCopies, unsealingNodes } from '../state/copies.ts'
 import { volumesNamed } from '../state/host-access.ts'
 import { hasPrefix, labelledStack, type OwnedObject, ownerOf, storedOwner } from '../state/owner.ts'
 import { requireUpgraded } from '../state/peer-release.ts'
@@ -95,7 +95,7 @@ function checkService(tx: ReadTx, { stored, requested, what }: SealedWrite<Servi
   ])
   if (source === undefined) return
   const settings = new Set<string>()
-  const sealed = sealedService(spec, verifying(tx, { copy, source }, spec, stored?.spec, settings))
+  const sealed = sealedService(spec, verifying(tx, { copy, source }, spec, settings))
   if (settings.size > 0) reject(what, copy, `it cannot have ${[...settings].join(', ')}`)
   if (!equal(sealed, spec)) reject(what, copy, 'its services must keep the settings that seal them')
 }
@@ -105,12 +105,9 @@ function verifying(
   tx: ReadTx,
   { copy, source }: Pick<SealContext, 'copy' | 'source'>,
   spec: ServiceSpec,
-  before: ServiceSpec | null | undefined,
   settings: Set<string>,
 ): SealContext {
-  const report = (setting: string): void => void settings.add(setting.replace(/,$/, ''))
-  // What others do with a path later must not prevent a change to the service, such as scaling it.
-  const mounted = new Set(claimsOfSpec(before?.task).map(({ path }) => path))
+  const report = (setting: string): void => void settings.add(setting)
   return {
     copy,
     source,
@@ -133,7 +130,6 @@ function verifying(
     },
     secret: reference => reference,
     config: reference => reference,
-    pathObstacle: path => (mounted.has(path) ? undefined : pathObstacle(tx, path)),
   }
 }
 

@@ -1,10 +1,6 @@
-// Finds sealed copies, and the host paths that they must stay away from.
+// Finds sealed copies, and the nodes that keep them from running.
 // @see docs/design/clones.md
-import { type Node, NodeRole, type Stack, type StackClone, v1 } from '../../proto/index.ts'
-import { claimsOfSpec } from '../../services/data/claims.ts'
-import { isSystemPath, isWithin, normalPath, pathsOverlap } from '../../services/data/host-path.ts'
-import { claimsOfContainer } from '../../services/data/task-claims.ts'
-import { bindDevice } from '../../services/data/volume-driver.ts'
+import { type Node, NodeRole, type Stack, type StackClone } from '../../proto/index.ts'
 import type { ReadTx } from './store/types.ts'
 import { isActive } from '../../services/task/task.ts'
 import { storedOwner } from './owner.ts'
@@ -29,26 +25,4 @@ export function unsealingNodes(tx: ReadTx, copy: string): readonly Node[] {
   return tx
     .list('node')
     .filter(node => isOutdated(node) && (node.role === NodeRole.MANAGER || runsCopy(node)))
-}
-
-/** See SealContext.pathObstacle. A workload may create a socket wherever it can write. */
-export function pathObstacle(tx: ReadTx, path: string): string | undefined {
-  const isSpecial = tx
-    .list('path')
-    .some(
-      ({ id, copies }) =>
-        isWithin(id, path) && copies.some(({ state }) => state === v1.PathCopy.State.SPECIAL),
-    )
-  if (isSpecial) return 'which is or contains a socket or device'
-  const written = [
-    ...tx.list('service').flatMap(({ spec }) => claimsOfSpec(spec?.task)),
-    ...tx
-      .list('container')
-      .flatMap(({ spec }) => (spec ? claimsOfContainer(spec.engineConfig) : [])),
-  ].flatMap(({ writes, path: source, mount }) =>
-    writes ? source || (bindDevice(mount.volumeOptions) ?? []) : [],
-  )
-  // A tool that mounts the host's root does not keep its data in every directory.
-  const isData = written.some(each => !isSystemPath(each) && pathsOverlap(normalPath(each), path))
-  return isData ? 'which has the live data of another workload' : undefined
 }

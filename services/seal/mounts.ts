@@ -1,17 +1,12 @@
-// A copy writes only to its own volumes, and reads only host paths that cannot lead to a process.
+// A copy mounts only its own volumes, and nothing of the host but its time zone.
 import { type DirectoryEntry, type Mount, MountType } from '../../proto/index.ts'
 import { ANONYMOUS_LABEL } from '../compose/stack.ts'
-import { isSystemPath, isWithin, normalPath, pathsOverlap } from '../data/host-path.ts'
+import { normalPath } from '../data/host-path.ts'
 import { isTimeZoneMount } from '../data/time-zone.ts'
 import { type DriverSettings, driverName, settingsOf } from '../data/volume-driver.ts'
 import { PLAIN_MAP, plain } from '../permissions/field.ts'
-import { isTemplate } from '../template/parser.ts'
 import { SEALED_LABELS } from './labels.ts'
 import { fields, items, type MessageRule, type SealContext } from './rule.ts'
-
-/** Where hosts keep sockets and devices. A read-only mount does not prevent their use. */
-const SOCKET_DIRECTORIES: readonly string[] = ['/dev', '/proc', '/run', '/sys', '/tmp', '/var']
-const PLAIN_DIRECTORIES: readonly string[] = ['/var/www', '/usr/share/zoneinfo']
 
 const MOUNT_FIELDS = fields<Mount>({
   // sealedBind() and sealedVolume() check these together.
@@ -67,29 +62,13 @@ function sealedVolume(mount: Mount, context: SealContext): Mount {
   }
 }
 
+/** A read-only mount does not prevent connections to a socket, and any path may become one. */
 function sealedBind(mount: Mount, context: SealContext): Mount {
   // Many files omit `:ro` here, although nothing writes to the time zone.
   const readOnly = { ...mount, readOnly: true, bindVolume: '' }
   if (isTimeZoneMount(readOnly)) return readOnly
-  const path = normalPath(mount.source)
-  const isWritable =
-    !mount.readOnly || mount.bindReadOnlyNonRecursive || /shared/.test(mount.bindPropagation)
-  if (/\.sock(?:et)?$/.test(path)) context.reject(`the socket ${path}`)
-  else if (isWritable) context.reject(`the writable host path ${path}`)
-  else {
-    const obstacle = mayHaveSockets(path)
-      ? 'which can contain sockets or devices'
-      : context.pathObstacle(path)
-    if (obstacle) context.reject(`the host path ${path}, ${obstacle},`)
-  }
+  context.reject(`the host path ${normalPath(mount.source)}`)
   return mount
-}
-
-function mayHaveSockets(path: string): boolean {
-  if (isTemplate(path)) return true
-  if (PLAIN_DIRECTORIES.some(each => isWithin(path, each))) return false
-  if (path.startsWith('/etc/')) return false
-  return isSystemPath(path) || SOCKET_DIRECTORIES.some(each => pathsOverlap(path, each))
 }
 
 function rejected(kind: string): MessageRule<Mount>['seal'] {

@@ -20,8 +20,6 @@ export interface SealContext {
   volume(mount: Mount): string
   secret(reference: SecretReference): SecretReference
   config(reference: ConfigReference): ConfigReference
-  /** Returns why the copy must not read a host path, as a clause, or undefined if it may. */
-  pathObstacle(path: string): string | undefined
 }
 
 /** All that the rules for labels and networks need. */

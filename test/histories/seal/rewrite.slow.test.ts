@@ -109,10 +109,11 @@ t.test('the judge finds what an ordinary second stack shares', async t => {
 const UNSEALABLE: Readonly<Record<string, readonly [object, string]>> = {
   outer: [{ volumes: ['outer:/data'] }, 'the external volume outer'],
   nfs: [{ volumes: ['nfs:/data:ro'] }, 'the volume app_nfs (nfs options)'],
-  writer: [{ volumes: ['/srv/live:/data'] }, 'the writable host path /srv/live'],
-  reader: [{ volumes: ['/srv/live:/data:ro'] }, 'the host path /srv/live, which has the live data'],
-  socket: [{ volumes: ['/var/run/docker.sock:/s:ro'] }, 'the socket /var/run/docker.sock'],
-  root: [{ volumes: ['/:/host:ro'] }, 'the host path /, which can contain sockets'],
+  writer: [{ volumes: ['/srv/live:/data'] }, 'the host path /srv/live cannot'],
+  reader: [{ volumes: ['/srv/live:/data:ro'] }, 'the host path /srv/live cannot'],
+  sockets: [{ volumes: ['/srv/pg/run:/sock:ro'] }, 'the host path /srv/pg/run cannot'],
+  socket: [{ volumes: ['/var/run/docker.sock:/s:ro'] }, 'the host path /var/run/docker.sock cannot'],
+  root: [{ volumes: ['/:/host:ro'] }, 'the host path / cannot'],
   host: [{ network_mode: 'host' }, 'network mode host'],
   pid: [{ pid: 'host' }, 'pid mode host'],
   fixed: [{ networks: { own: { ipv4_address: '172.30.0.9' } } }, 'the static address 172.30.0.9'],
@@ -125,7 +126,7 @@ t.test('what cannot be sealed is rejected by name, and can be left out', async t
   const cluster = await aSealCluster(t)
   await succeeds(t, run(cluster, 'volume create outer'))
   const entries = Object.entries(UNSEALABLE)
-  const web = { depends_on: ['admin'], volumes: ['/etc/ssl/certs:/certs:ro'] }
+  const web = { depends_on: ['admin'], volumes: ['/etc/timezone:/etc/timezone:ro'] }
   const nfs = { driver_opts: { type: 'nfs', o: 'addr=192.0.2.1', device: ':/export' } }
   const top = {
     volumes: { outer: { external: true }, nfs },

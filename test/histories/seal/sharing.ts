@@ -35,7 +35,7 @@ export function sharing(
           `shares ${place}`,
         writes && !place.startsWith('volume/') && `writes to ${place}`,
         overlap(place, cluster.root) && `mounts the project's ${place}`,
-        /\.sock$|^\/(dev|proc|sys|run|var\/run)(\/|$)/.test(place) && `mounts ${place}`,
+        place.startsWith('/') && !isZone(place) && `mounts ${place}`,
       ]),
       targets.some(isOpen) && 'is on an open network',
       targets.length === 0 && networkMode === '' && 'is on the default bridge',

@@ -28,7 +28,7 @@ import {
 import { sealedNetwork } from '../../../../services/seal/network.ts'
 import type { SealContext } from '../../../../services/seal/rule.ts'
 import { sealedService } from '../../../../services/seal/service.ts'
-import { cloneOf, pathObstacle } from '../../../state/copies.ts'
+import { cloneOf } from '../../../state/copies.ts'
 import { hasPrefix } from '../../../state/owner.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { normalizeNetworkSpec } from '../../admission/network.ts'
@@ -206,7 +206,6 @@ class StackRewrite {
         const isSame = configName === reference.configName
         return isSame ? reference : { ...reference, configId: '', configName }
       },
-      pathObstacle: path => pathObstacle(this.#tx, path),
     }
   }
 
