@@ -169,6 +169,30 @@ t.test('a stack that does not build the image follows the declared name', async 
   t.strictSame(s.started('tools'), ['four'], 'docker service update --image')
 })
 
+t.test("the name that Docker's client normalizes is not a new image", async t => {
+  const s = await start(t)
+  await s.deploy('staging', 'one', shop())
+  const tools = { short: { image: 'shop-app' }, long: { image: 'docker.io/library/shop-app' } }
+  await s.deploy('tools', '', tools)
+  await s.deploy('staging', 'two', shop(), '--build')
+  for (const [key, { image }] of Object.entries(tools)) {
+    await s.updateInDocker(`tools_${key}`, { image: 'shop-app:latest', env: ['A=1'] })
+    t.equal(s.containerOf(`tools_${key}`)?.image, image)
+  }
+  t.strictSame(s.started('tools'), ['one'])
+})
+
+t.test("a stack stops following others' builds once its file builds the image", async t => {
+  const s = await start(t)
+  await s.deploy('staging', 'one', shop())
+  await s.deploy('tools', '', { shell: { image: 'shop-app' } })
+  const building = { shell: { image: 'shop-app', build: '.' } }
+  t.match(await s.deploy('tools', '', building), /0 services changed/)
+  await s.deploy('staging', 'two', shop(), '--build')
+  await s.run('service', 'update', '--force', 'tools_shell')
+  t.strictSame(s.started('tools'), ['one'])
+})
+
 t.test("a pushed build stays, even if another stack pushes to the image's tag", async t => {
   const s = await start(t)
   await s.deploy('prod', 'live', shop('info', PUSHED), '--build', '--push')

@@ -6,7 +6,8 @@ import { imagesOfSpec } from '../../../services/image/image-names.ts'
 import { specName } from '../../../services/kinds/object-names.ts'
 import { shortName } from '../../../services/spec/image.ts'
 import { UNBUILT, imageOf } from '../../nodes/engines/image-id.ts'
-import type { DeployBuilds, ImageResolution } from '../service/resolve-images.ts'
+import type { DeployBuilds } from '../service/image-request.ts'
+import type { ImageResolution } from '../service/resolve-images.ts'
 
 /** Returns the short names of the images that the deploy would build. */
 export function pendingImagesOf(request: DeployStackRequest): ReadonlySet<string> {

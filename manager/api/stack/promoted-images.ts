@@ -8,7 +8,8 @@ import { inspectImageOnAllNodes } from '../../nodes/engines/engine-query.ts'
 import { findCopies } from '../../nodes/engines/locate-image.ts'
 import type { ImageChoice } from '../../workloads/stack/model/promotion.ts'
 import type { ControlDeps } from '../deps.ts'
-import { type InspectedPin, NODE_LIMIT_MS } from '../service/resolve-images.ts'
+import { NODE_LIMIT_MS } from '../service/image-queries.ts'
+import type { InspectedPin } from '../service/image-request.ts'
 
 /**
  * @returns the images by service name, and then by their name in its spec

@@ -22,7 +22,7 @@ import type { Promotion } from '../../workloads/stack/model/promotion.ts'
 import { type PromotionRequest, choosePromotion } from '../../workloads/stack/promotion/choose.ts'
 import { withChosenNames } from '../../workloads/stack/promotion/names.ts'
 import type { ControlDeps } from '../deps.ts'
-import type { DeployBuilds } from '../service/resolve-images.ts'
+import type { DeployBuilds } from '../service/image-request.ts'
 import { promotionFacts } from './plan-facts.ts'
 import { inspectChoices } from './promoted-images.ts'
 

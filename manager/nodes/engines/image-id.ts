@@ -19,6 +19,7 @@ import {
 import { nameOf, specName } from '../../../services/kinds/object-names.ts'
 import { withRecordedImages } from '../../../services/image/recorded-images.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
+import { shortName } from '../../../services/spec/image.ts'
 import { withStepImages } from '../../../services/release/pre-start.ts'
 
 export interface ImagePin extends ImageVersion {
@@ -136,12 +137,12 @@ export function withPinOf(source: ServiceSpec, spec: ServiceSpec): ServiceSpec {
 }
 
 /**
- * Docker's client adds `:latest` to the image in every update. As a new name, it would be resolved
- * again, possibly to another stack's build.
+ * Keeps the stored spelling of the image's name, which Docker's client normalizes in every update.
+ * As a new name, it would be resolved again, possibly to another stack's build.
  */
 export function withStoredImageName(spec: ServiceSpec, stored: ServiceSpec | null): ServiceSpec {
   const image = imageOf(stored)
-  if (!spec.task?.container || imageOf(spec) !== `${image}:latest`) return spec
+  if (!spec.task?.container || shortName(imageOf(spec)) !== shortName(image)) return spec
   return { ...spec, task: { ...spec.task, container: { ...spec.task.container, image } } }
 }
 
