@@ -15,11 +15,11 @@ import { decodeUtf8 } from '../runtime/decode.ts'
 import { messageOf } from '../runtime/errors.ts'
 import type { Fs } from '../runtime/fs.ts'
 import type { Log } from '../runtime/log.ts'
+import { decodeSavedTask, encodeSavedTask } from './upgrade/sealed-tasks.ts'
 
 const MAGIC = 0x534b4e31 // The file signature: "SKN1" in ASCII.
 const HEADER_BYTES = 8
 
-const tasks = codec(v1.Task)
 const assignments = codec(v1.Assignments)
 const nodes = codec(v1.Node)
 
@@ -64,7 +64,7 @@ export class Storage {
     const loaded: Task[] = []
     for (const name of names) {
       if (name.endsWith('.tmp')) continue
-      const task = await this.#load(`${this.#dir}/tasks/${name}`, bytes => tasks.decode(bytes))
+      const task = await this.#load(`${this.#dir}/tasks/${name}`, decodeSavedTask)
       if (task && task.id === name) loaded.push(task)
       else if (task)
         this.#log.error('ignoring task file whose name does not match its task ID', {
@@ -76,7 +76,7 @@ export class Storage {
   }
 
   async saveTask(task: Task): Promise<void> {
-    await this.#fs.write(this.#taskPath(task.id), seal(tasks.encode(task)))
+    await this.#fs.write(this.#taskPath(task.id), seal(encodeSavedTask(task)))
   }
 
   async removeTask(id: string): Promise<void> {

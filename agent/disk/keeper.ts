@@ -13,6 +13,7 @@ import {
   type DiskSpace,
   diskPressure,
   freeBytesAt,
+  isDiskExhausted,
   isUsedAbove,
 } from './watermarks.ts'
 
@@ -36,7 +37,7 @@ export interface DiskKeeperDeps
   readonly stateDir: string
   /** Measures the file systems that contain the engine's data. */
   measure(): Promise<readonly DiskSpace[]>
-  /** Called when `pressure` has changed. */
+  /** Called when `pressure` or `isExhausted` has changed. */
   changed(): void
 }
 
@@ -82,6 +83,11 @@ export class DiskKeeper {
     return this.#pressure && this.#pressure + this.#hint
   }
 
+  /** The value of NodeDescription.disk_exhausted. */
+  get isExhausted(): boolean {
+    return this.#disks.some(disk => isDiskExhausted(disk, this.#deps.settings))
+  }
+
   /** The engine's file systems, as last measured. */
   get disks(): readonly DiskSpace[] {
     return this.#disks
@@ -106,9 +112,13 @@ export class DiskKeeper {
   async #measure(): Promise<readonly DiskSpace[]> {
     const { log, settings } = this.#deps
     const disks = await this.#deps.measure()
+    const wasExhausted = this.isExhausted
     this.#disks = disks
     const pressure = diskPressure(disks, settings, this.#pressure)
-    if (pressure === this.#pressure) return disks
+    if (pressure === this.#pressure) {
+      if (this.isExhausted !== wasExhausted) this.#deps.changed()
+      return disks
+    }
     if (pressure === '') log.info('this node has enough disk space for new tasks again')
     else
       log.warn('this node accepts no new tasks unless they are bound to it', { reason: pressure })

@@ -24,6 +24,8 @@ export interface DiskSpace {
 
 /** Disk pressure ends this many percentage points below the usage at which it begins. */
 const HYSTERESIS_PERCENT = 2
+/** A disk is exhausted once only this share of the free space at that usage is left. */
+const EXHAUSTED_SHARE = 0.25
 const GIB = 1024 ** 3
 
 /** Returns the amount of free space that corresponds to a usage percentage. */
@@ -38,6 +40,12 @@ export function freeBytesWithoutPressure(disk: DiskSpace, settings: DiskSettings
 
 export function isUsedAbove(percent: number, disk: DiskSpace, settings: DiskSettings): boolean {
   return disk.freeBytes < freeBytesAt(percent, disk, settings)
+}
+
+export function isDiskExhausted(disk: DiskSpace, settings: DiskSettings): boolean {
+  return (
+    disk.freeBytes < EXHAUSTED_SHARE * freeBytesAt(settings.diskPressurePercent, disk, settings)
+  )
 }
 
 /**

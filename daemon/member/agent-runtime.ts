@@ -231,6 +231,7 @@ export class AgentRuntime {
         wireguardPublicKey: await this.#keys.announced(),
         hasWatchdog: this.#watchdog.isWorking,
         diskPressure: this.disk.pressure,
+        ...(this.disk.isExhausted && { diskExhausted: true }),
         memory: this.#memory.condition,
       }),
       localAddress: () => options.place().localAddress,

@@ -27,10 +27,9 @@ import { sealedNetwork } from '../../services/seal/network.ts'
 import type { SealContext } from '../../services/seal/rule.ts'
 import { sealedService } from '../../services/seal/service.ts'
 import { serviceOfMode } from '../../services/service/joined.ts'
-import { cloneOf, sealedCopies, unsealingNodes } from '../state/copies.ts'
+import { cloneOf, sealedCopies, stopReasonOf } from '../state/copies.ts'
 import { volumesNamed } from '../state/host-access.ts'
 import { hasPrefix, labelledStack, type OwnedObject, ownerOf, storedOwner } from '../state/owner.ts'
-import { requireUpgraded } from '../state/peer-release.ts'
 import { describe } from '../state/store/kinds.ts'
 import type { Kind, ReadTx, StoreObject } from '../state/store/types.ts'
 
@@ -78,8 +77,10 @@ function checkService(tx: ReadTx, { stored, requested, what }: SealedWrite<Servi
   const { spec } = requested
   const copy = storedOwner(requested)
   const source = cloneOf(tx, copy)?.source
-  if (source !== undefined && stored?.stopped && !requested.stopped)
-    requireUpgraded(unsealingNodes(tx, copy), `starting the sealed copy ${copy}`)
+  const starts = source !== undefined && !requested.stopped && (!stored || stored.stopped)
+  const obstacle = starts && stopReasonOf(tx, copy)
+  if (obstacle)
+    throw failedPrecondition(`the sealed copy ${copy} cannot start, because ${obstacle}`)
   if (!spec || spec === stored?.spec) return
   if (source === undefined && sealedSourceOf(spec) !== undefined)
     throw objectError(

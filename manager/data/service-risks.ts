@@ -5,6 +5,7 @@ import type { ReadTx } from '../state/store/types.ts'
 import { imageVolumeRisks } from './image-volumes.ts'
 import { changedMountRisks } from './paths/changed-mounts.ts'
 import type { DataRisk } from './risks.ts'
+import { sharedDatabaseRisks } from './shared-database.ts'
 import { addedReplicaRisks } from './volumes/added-replicas.ts'
 import { exclusiveWriterRisks } from './volumes/exclusive-writers.ts'
 
@@ -27,5 +28,6 @@ export function serviceRisks(
       before ? [...changedMountRisks(tx, before), ...imageVolumeRisks(tx, before, images)] : [],
     ),
     ...addedReplicaRisks(tx, changed),
+    ...sharedDatabaseRisks(tx, changed),
   ]
 }

@@ -56,11 +56,11 @@ export function requireLogReader(
  * @throws StatusError FailedPrecondition if one of the nodes has not been upgraded yet
  */
 export function requireUpgraded(nodes: readonly Node[], feature: string): void {
-  const names = nodes.filter(isOutdated).map(nodeName)
-  if (names.length === 0) return
+  const outdated = nodes.filter(isOutdated)
+  if (outdated.length === 0) return
   throw new StatusError(
     'FailedPrecondition',
-    `${feature} is not available while these nodes run an earlier release: ${names.join(', ')}; run: skein upgrade`,
+    `${feature} is not available while ${outdatedNodesText(outdated)}; run: skein upgrade`,
   )
 }
 
@@ -69,4 +69,8 @@ function unsupportedError(peer: string, release: string): StatusError {
     'FailedPrecondition',
     `${peer} runs ${release}, but this cluster requires ${OLDEST_PEER} or later; install the release that the managers run on it`,
   )
+}
+
+export function outdatedNodesText(nodes: readonly Node[]): string {
+  return `these nodes run an earlier release: ${nodes.map(nodeName).join(', ')}`
 }

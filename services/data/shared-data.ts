@@ -1,6 +1,6 @@
 // Data that two versions of a service may use at once.
 // @see docs/design/delivery.md#two-versions-on-one-volume
-import type { ServiceSpec, TaskSpec } from '../../proto/index.ts'
+import type { ServiceSpec, TaskSpec, UpdateConfig } from '../../proto/index.ts'
 import { writtenClaims } from '../task/shutdown.ts'
 
 /** Whether the task has writable mounts, and all of them have `shared: true`. */
@@ -14,11 +14,18 @@ export function sharesData(spec: ServiceSpec | null | undefined): boolean {
   return spec?.update?.sharesData === true
 }
 
-/** Sets or removes UpdateConfig.shares_data. */
-export function withSharesData(spec: ServiceSpec, value: boolean | undefined): ServiceSpec {
-  if (!spec.update || spec.update.sharesData === value) return spec
-  const { sharesData: _sharesData, ...update } = spec.update
-  return { ...spec, update: value === undefined ? update : { ...update, sharesData: value } }
+/** What the managers have decided about a spec's declaration. */
+export type DataSharing = Pick<UpdateConfig, 'sharesData' | 'sharesDatabase'>
+
+export function withSharing(spec: ServiceSpec, sharing: DataSharing): ServiceSpec {
+  if (!spec.update) return spec
+  const { sharesData: data, sharesDatabase: database, ...update } = spec.update
+  if (data === sharing.sharesData && database === sharing.sharesDatabase) return spec
+  const decided = {
+    ...(sharing.sharesData !== undefined && { sharesData: sharing.sharesData }),
+    ...(sharing.sharesDatabase && { sharesDatabase: true }),
+  }
+  return { ...spec, update: { ...update, ...decided } }
 }
 
 /**

@@ -18,6 +18,7 @@ const HOST_FIELDS = [
   'trustedRoots',
   'logFormat',
   'diskPressure',
+  'diskExhausted',
   'memory',
   'natMissing',
   'listeners',

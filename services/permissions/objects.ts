@@ -156,7 +156,7 @@ export const NODE = message<P.Node>({
 export const SERVICE = message<P.Service>({
   ...status('id meta owner previousSpecVersion endpoint jobStatus blockedBy'),
   ...status('message runs images keptVolumes contentProblem referenceOwners confinedJoin'),
-  ...status('stopped scaling watch rollbackVersion retiring retirement identities'),
+  ...status('stopped stopReason scaling watch rollbackVersion retiring retirement identities'),
   ...status('ignoresFailure ignoresHookFailure keptGroup formerAliases yieldedVersion'),
   ...status('reservedStackNames dockerRequest filesChangedAtMs sharedImage'),
   promotedImages: list(

@@ -61,7 +61,7 @@ export const TASK_SPEC = message<P.TaskSpec>({
 const PORTS = list(message<P.Port>(plain('name protocol target published mode hostIp clientIp')))
 const UPDATE = message<P.UpdateConfig>({
   ...plain('parallelism delayMs delayNs failureAction maxFailureRatio order'),
-  ...plain('monitorMs monitorNs monitorSet defaultOrder orderSet sharesData'),
+  ...plain('monitorMs monitorNs monitorSet defaultOrder orderSet sharesData sharesDatabase'),
 })
 const ROLLOUT = message<P.RolloutConfig>({
   dependsOn: operational(

@@ -74,7 +74,7 @@ const TASK_FIELDS = fields<P.TaskSpec>({
 
 const UPDATE = fields<P.UpdateConfig>({
   ...plain('parallelism delayMs delayNs failureAction maxFailureRatio order'),
-  ...plain('monitorMs monitorNs monitorSet defaultOrder orderSet sharesData'),
+  ...plain('monitorMs monitorNs monitorSet defaultOrder orderSet sharesData sharesDatabase'),
 })
 
 const DEPENDENCY = fields<P.Dependency>(plain('service condition optional restart'))

@@ -14,6 +14,7 @@ const DERIVED = new Set([
   'defaultOrder',
   'orderSet',
   'sharesData',
+  'sharesDatabase',
 ])
 const NETWORK_PATH = /^task\.networks(?:\[\d+\])?\.target$/
 

@@ -10,7 +10,7 @@ import { equal } from '../../runtime/equal.ts'
 import { exclusiveUpdateReason } from '../task/overlap.ts'
 import { maxReplicas } from '../service/service.ts'
 import { defaultUpdate } from './defaults.ts'
-import { sharesAllMounts, withSharesData } from '../data/shared-data.ts'
+import { sharesAllMounts, withSharing } from '../data/shared-data.ts'
 
 const { START_FIRST, STOP_FIRST } = UpdateOrder
 
@@ -55,7 +55,7 @@ export function declaresSharedData(spec: ServiceSpec): boolean {
 
 /** Like exclusiveUpdateReason(), for a spec that the managers have not accepted yet. */
 export function declaredExclusiveReason(spec: ServiceSpec): string {
-  return exclusiveUpdateReason(withSharesData(spec, declaresSharedData(spec) || undefined))
+  return exclusiveUpdateReason(withSharing(spec, { sharesData: declaresSharedData(spec) }))
 }
 
 /** Adds the update configs that a request omits, and leaves their orders to the manager. */

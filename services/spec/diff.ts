@@ -44,6 +44,7 @@ export function diffSpecs(
   const isChanged = (field: string): boolean => changes.some(({ path }) => path === field)
   const derived = [
     'update.sharesData',
+    'update.sharesDatabase',
     ...(isChanged('update.order') ? ['update.orderSet'] : []),
     ...(isChanged('rollback.order') ? ['rollback.defaultOrder'] : []),
   ]

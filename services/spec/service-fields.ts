@@ -66,7 +66,13 @@ export const SERVICE_FIELDS: ScalarTable<
 type UpdateTable = ScalarTable<
   ScalarsOf<
     UpdateConfig,
-    'delayNs' | 'monitorNs' | 'monitorSet' | 'defaultOrder' | 'orderSet' | 'sharesData'
+    | 'delayNs'
+    | 'monitorNs'
+    | 'monitorSet'
+    | 'defaultOrder'
+    | 'orderSet'
+    | 'sharesData'
+    | 'sharesDatabase'
   >
 >
 

@@ -29,6 +29,7 @@ import {
 } from '../node/restore-hold.ts'
 import { waitCause } from '../wait/wait.ts'
 import { checkpointSpaceAdvice } from './checkpoints.ts'
+import { copySpaceAdvice } from './copies.ts'
 import { setAsideSpaceAdvice } from './set-aside.ts'
 import { nodeNetworkProblems } from '../net/problems.ts'
 
@@ -140,7 +141,7 @@ function hostFindings(
     diskPressure !== '' && {
       code: 'node-disk-pressure',
       message: `accepts no new tasks: ${diskPressure}`,
-      remedy: `free up disk space on ${name}${checkpointSpaceAdvice(state, id)}${setAsideSpaceAdvice(state, id)}`,
+      remedy: `free up disk space on ${name}${copySpaceAdvice(state, id)}${checkpointSpaceAdvice(state, id)}${setAsideSpaceAdvice(state, id)}`,
     },
     Boolean(proxy?.problem) && {
       code: 'proxy-failing',

@@ -67,6 +67,7 @@ export const PROBLEM_CODES = {
   'replicas-missing': 'warning',
   'replicas-on-one-node': 'warning',
   'content-copies-missing': 'warning',
+  'copy-stopped': 'warning',
   'data-rollback': 'warning',
   'restore-failed': 'critical',
   'failover-blocked': 'critical',

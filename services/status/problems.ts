@@ -18,6 +18,7 @@ import {
   volumeFindings,
 } from './backups.ts'
 import { storedRecords } from '../data/databases.ts'
+import { stoppedCopyFinding } from './copies.ts'
 import { sharedDatabaseFinding } from './databases.ts'
 import { certificateFinding, routeCheck } from './domains.ts'
 import { encryptionFinding } from './encryption.ts'
@@ -101,6 +102,7 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   for (const stack of state.list('stack'))
     yield problemsFrom('stack', stack.id, displayName(stack), displayName(stack), [
       restoreFinding(stack, nowMs),
+      stoppedCopyFinding(state, stack),
     ])
   const failing = new Set<string>()
   const reporting = [...nodes.values()].filter(node => node.description?.networkProblems.length)

@@ -68,6 +68,7 @@ export function serviceWaits(
   const all = [
     isPaused(service) ? waitOf(WaitReason.WAIT_PAUSE, { subject: nameOf(service) }) : undefined,
     phaseWait(service),
+    runDependencyWait(service),
     retirementWait(service),
     startOrderWait(service, tasks, nowMs),
     ...slots.map(slot => slotWait(service, slot, nodes, nowMs)),
@@ -106,6 +107,12 @@ export function backgroundWaits(service: Service, nowMs: number): readonly Wait[
     queuedRunWait(service),
     isScaled ? waitOf(WaitReason.WAIT_AUTOSCALING, { subject, detail }) : undefined,
   ].filter(wait => wait !== undefined)
+}
+
+function runDependencyWait({ runs }: Service): Wait | undefined {
+  const { awaited = [], detail = '' } = runs?.current?.dependencies ?? {}
+  const subject = awaited[0]?.service
+  return subject ? waitOf(WaitReason.WAIT_RUN_DEPENDENCY, { subject, detail }) : undefined
 }
 
 export function queuedRunWait(service: Service): Wait | undefined {

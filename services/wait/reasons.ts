@@ -264,6 +264,15 @@ export const WAIT_REASONS: Readonly<Record<WaitReason, WaitDescription>> = {
     text: w => `waiting for the volumes of ${w.subject} to move`,
     override: () => 'to cancel a move, run: skein volume move --cancel VOLUME',
   },
+  [WaitReason.WAIT_RUN_DEPENDENCY]: {
+    code: 'run-dependency',
+    meaning: 'A requested run of a job starts after the services and jobs in its `depends_on`.',
+    subject: 'SERVICE',
+    limit: '`--wait-limit` (10 minutes) for a service, and the end of its run for a job',
+    isRoutine: true,
+    text: w => w.detail,
+    override: a => `to find the cause, run: skein why ${a.subject}`,
+  },
   [WaitReason.WAIT_DEPENDENCY]: {
     code: 'dependency',
     meaning: 'A revision starts once the conditions in its `depends_on` are met.',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { parse, stringify } from 'yaml'
 import { CatchUp, Overlap, TaskState } from '../../proto/index.ts'
+import { isRunnable } from '../../services/task/task.ts'
 import { aCluster } from './cluster.ts'
 import { composeText } from '../../services/compose/write/compose-text.ts'
 
@@ -140,6 +141,58 @@ t.test('mistakes are reported at their place under jobs', async t => {
   ] as const
   for (const [files, output] of cases)
     t.match(await cluster.deploy(files), { exit: 1, output }, output)
-  const chained = await cluster.deploy(file({ a: MANUAL, b: { ...MANUAL, depends_on: ['a'] } }))
-  t.match(chained, { exit: 0, output: 'job "a" is not started first' })
 })
+
+t.test('a requested run follows the jobs that it depends on, and fails with them', async t => {
+  const { cluster, runs } = await observedCluster(t)
+  const completed = { condition: 'service_completed_successfully' }
+  const jobs = (image: string, triggers: object = MANUAL.triggers) =>
+    file({
+      migrate: { ...MANUAL, image, triggers },
+      seed: { ...MANUAL, depends_on: { migrate: completed } },
+      report: { ...MANUAL, depends_on: ['seed', 'migrate'] },
+    })
+  const runReport = () => cluster.skein('job', 'run', 'app_report')
+  t.match(await cluster.deploy(jobs('tool:1')), { exit: 0 })
+  for (const round of [1, 2]) t.match(await runReport(), { exit: 0 }, `round ${round}`)
+  const order = ['app_migrate', 'app_seed', 'app_report']
+  t.strictSame(runs(), [...order, ...order])
+  t.match(await cluster.deploy(jobs('tool:fails')), { exit: 0 })
+  t.match(await runReport(), { exit: 1, output: /app_migrate, which it depends on, has failed/ })
+  await cluster.deploy(jobs('tool:1', { manual: false, schedule: ['0 0 29 2 *'] }))
+  t.match(await runReport(), { exit: 1, output: /app_migrate runs only on its schedule/ })
+  t.strictSame(runs().slice(6), ['app_migrate'])
+})
+
+t.test(
+  'a requested run waits for its services for a limited time, unlike a scheduled one',
+  async t => {
+    const { cluster, runs } = await observedCluster(t)
+    const depends_on = { db: { condition: 'service_healthy' } }
+    const often = { ...MANUAL, depends_on, triggers: { schedule: ['*/5 * * * *'] } }
+    await cluster.deploy(file({ migrate: { ...MANUAL, depends_on }, often }))
+    await cluster.run(70_000)
+    let state: TaskState = TaskState.STARTING
+    const [node] = cluster.nodes
+    const { outcome } = node as NonNullable<typeof node>
+    if (node) node.outcome = task => (task.serviceName === 'app_db' ? state : outcome(task))
+    const crashDatabase = (): void => {
+      const { id } = cluster.store.view(tx => tx.resolve('service', 'app_db'))
+      for (const task of cluster.tasks(id).filter(isRunnable)) node?.report(task, TaskState.FAILED)
+    }
+    crashDatabase()
+    await cluster.run(1_000)
+    t.match(await cluster.skein('job', 'run', 'app_migrate'), {
+      exit: 1,
+      output: /waited 10m.*app_db/,
+    })
+    t.strictSame([...new Set(runs())], ['app_often'])
+    await cluster.skein('job', 'run', '--detach', 'app_migrate')
+    await cluster.run(5_000)
+    t.match((await cluster.skein('why', 'app_migrate')).output, 'waiting for app_db')
+    state = TaskState.RUNNING
+    crashDatabase()
+    await cluster.run(60_000)
+    t.ok(runs().includes('app_migrate'))
+  },
+)

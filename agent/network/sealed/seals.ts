@@ -1,5 +1,6 @@
 import type { Task } from '../../../proto/index.ts'
 import { failedPrecondition, messageOf, StatusError } from '../../../runtime/errors.ts'
+import { isSealedTask } from '../../../services/seal/constraint.ts'
 import { isStandalone } from '../../../services/task/task.ts'
 import type { Commands } from '../../tools/commands.ts'
 import { ManagedNftTable } from '../nft/own-table.ts'
@@ -63,6 +64,10 @@ export class NetworkSeals {
  */
 export function requireSealedTask(task: Task, networks: readonly NetworkPlan[]): void {
   const sealed = networks.find(network => network.sealed)
+  if (sealed === undefined && networks[0] && isSealedTask(task))
+    throw failedPrecondition(
+      `the task belongs to a sealed copy, but the managers have not sealed network ${networks[0].name}; upgrade them`,
+    )
   if (sealed === undefined) return
   // After a reboot, the engine could start it on a bridge that the agent has not sealed yet.
   if (isStandalone(task))

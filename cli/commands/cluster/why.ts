@@ -52,6 +52,7 @@ import { retirementText } from '../../../services/status/replacement.ts'
 import { waitText } from '../../../services/wait/wait.ts'
 import { backgroundWaits, phaseWait, serviceWaits } from '../../../services/status/waits.ts'
 import { dataRollbackFinding } from '../../../services/status/checkpoints.ts'
+import { copyStop } from '../../../services/status/copies.ts'
 import { encryptionWait } from '../../../services/net/encryption.ts'
 import { checkpointsOf } from '../../model/stack-checkpoints.ts'
 import { networkProblemLines, unavailablePorts } from '../../../services/net/problems.ts'
@@ -64,6 +65,7 @@ const TASKS_MAX = 5
 
 /** The other waits are part of the lines about the update, the rollout and each task. */
 const UNEXPLAINED: ReadonlySet<WaitReason> = new Set([
+  WaitReason.WAIT_RUN_DEPENDENCY,
   WaitReason.WAIT_TURN,
   WaitReason.WAIT_VERDICT,
   WaitReason.WAIT_RESTART_DELAY,
@@ -123,12 +125,13 @@ async function whyService(
   const { undo, restoring } = await checkpointsOf(api, service)
   const stack = projectOfService(service) || displayName(service)
   const rollback = restoring && dataRollbackFinding(stack, restoring, nowMs)
+  const stop = rollback ?? (service.stopReason && copyStop(stack, service.stopReason))
   if (service.stopped)
     return [
       ...lines,
       ...waits.slice(0, TASKS_MAX).map(wait => waitText(wait, nowMs)),
-      rollback
-        ? `its stack ${rollback.message}; ${rollback.remedy}`
+      stop
+        ? `its stack ${stop.message}; ${stop.remedy}`
         : `its stack is stopped; to start it: skein stack start ${stack}`,
     ]
   const status = service.updateStatus

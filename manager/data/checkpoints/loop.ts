@@ -6,6 +6,7 @@ import type { LeaderLoop } from '../../controller/loop.ts'
 import { type LeaderOperation, OperationRunner } from '../../controller/operations.ts'
 import type { LoopWriter } from '../../controller/writer.ts'
 import type { StoreChange } from '../../state/store/types.ts'
+import { CopySpace } from './copy-space.ts'
 import { deleteCheckpoint, type StoredCheckpoint } from './records.ts'
 import { expiredCheckpoints } from './retention.ts'
 import { CopySweeper } from './sweeper.ts'
@@ -23,6 +24,7 @@ export interface CheckpointLoop {
 export function checkpointLoop(deps: NodeLoopDeps): CheckpointLoop {
   const { store, clock } = deps
   const sweeper = new CopySweeper(deps)
+  const copySpace = new CopySpace(clock)
   /** The operations count their attempts, so they are kept between passes. By checkpoint ID. */
   let takes = new Map<string, LeaderOperation<unknown>>()
 
@@ -31,20 +33,25 @@ export function checkpointLoop(deps: NodeLoopDeps): CheckpointLoop {
       sweeper.changed(before, after)
       return Boolean(before?.checkpoints.length || after?.checkpoints.length || before?.clone)
     }
-    return kind === 'node' && before?.description?.diskPressure !== after?.description?.diskPressure
+    if (kind !== 'node') return false
+    const [was, is] = [before?.description, after?.description]
+    return was?.diskPressure !== is?.diskPressure || was?.diskExhausted !== is?.diskExhausted
   }
 
   const stacks = (): readonly Stack[] =>
     store.view(tx => tx.list('stack')).filter(({ checkpoints }) => checkpoints.length > 0)
 
   const expire = async (writer: LoopWriter): Promise<void> => {
+    const held = store.view(tx => copySpace.heldNodes(tx))
     const due = stacks().filter(
-      each => store.view(tx => expiredCheckpoints(tx, each, clock.now()))[0],
+      each => store.view(tx => expiredCheckpoints(tx, each, clock.now(), held))[0],
     )
     for (const { id } of due)
       await writer.one({ kind: 'stack', id }, tx => {
         const stack = tx.get('stack', id)
-        for (const each of stack ? expiredCheckpoints(tx, stack, clock.now()) : [])
+        for (const each of stack
+          ? expiredCheckpoints(tx, stack, clock.now(), copySpace.heldNodes(tx))
+          : [])
           deleteCheckpoint(tx, id, each.id)
       })
   }

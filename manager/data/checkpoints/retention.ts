@@ -2,6 +2,7 @@
 // @see docs/design/checkpoints.md#retention
 import {
   type Checkpoint,
+  type CheckpointData,
   DeployState,
   type Revision,
   type Stack,
@@ -23,8 +24,19 @@ export function defaultCheckpoint(tx: ReadTx, stack: Stack): Checkpoint | undefi
   return takenCheckpoints(stack).findLast(each => isGood(tx, stack, each))
 }
 
-/** Returns the checkpoints whose records are to be deleted now. */
-export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): readonly Checkpoint[] {
+/**
+ * Returns the checkpoints whose records are to be deleted now.
+ * @param heldNodes see CopySpace
+ */
+export function expiredCheckpoints(
+  tx: ReadTx,
+  stack: Stack,
+  nowMs: number,
+  heldNodes: ReadonlySet<string> = new Set(),
+): readonly Checkpoint[] {
+  const needsSpace = ({ nodeId }: CheckpointData): boolean =>
+    Boolean(tx.get('node', nodeId)?.description?.diskPressure) &&
+    (Boolean(stack.clone) || !heldNodes.has(nodeId))
   const own = stack.checkpoints.filter(each => !each.restore)
   const taken = takenCheckpoints(stack)
   const taking = own.filter(({ state }) => state === State.TAKING)
@@ -46,7 +58,7 @@ export function expiredCheckpoints(tx: ReadTx, stack: Stack, nowMs: number): rea
     // Its client has to be able to read the error, even if another request has superseded it.
     if (each.state === State.FAILED) return own.slice(0, -2).includes(each)
     if (each.state !== State.READY || hasMissingData(tx, each)) return false
-    return !kept.has(each) || (isUnderDiskPressure(tx, each) && !isSpared(each))
+    return !kept.has(each) || (each.data.some(needsSpace) && !isSpared(each))
   })
 }
 
@@ -55,10 +67,6 @@ function hasMissingData(tx: ReadTx, { data }: Checkpoint): boolean {
   return data.some(
     ({ volume, nodeId }) => findMark(tx.byName('volume', volume)[0], nodeId)?.missing,
   )
-}
-
-export function isUnderDiskPressure(tx: ReadTx, { data }: Checkpoint): boolean {
-  return data.some(({ nodeId }) => tx.get('node', nodeId)?.description?.diskPressure)
 }
 
 /** Revisions that record a stack as it was found have no outcome. */

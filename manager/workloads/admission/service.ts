@@ -46,7 +46,7 @@ import { checkCount } from '../../../services/routes/validate-values.ts'
 import { withoutIgnoredErrors } from '../../../services/release/migrations.ts'
 import { stepImagesOf, withStepImages } from '../../../services/release/pre-start.ts'
 import { checkRestrictions } from './restrictions.ts'
-import { withDataSharing } from './shared-data.ts'
+import { type SharingOrigin, withDataSharing } from './shared-data.ts'
 
 /**
  * Applies defaults to a service spec and validates it.
@@ -72,7 +72,7 @@ export function normalizeServiceSpec(
 }
 
 /** The context in which a new spec was submitted. */
-export interface SpecOrigin {
+export interface SpecOrigin extends SharingOrigin {
   readonly nowMs: number
   readonly images: ResolvedImages
   readonly message?: string
@@ -80,8 +80,6 @@ export interface SpecOrigin {
   readonly mayChangeMode?: boolean
   /** Set by a deploy, which changes several services together. */
   readonly isReleased?: PortRelease
-  /** Whether the user is shown sharedDataAnnouncement(). */
-  readonly announces?: boolean
 }
 
 /**
@@ -92,12 +90,12 @@ export function admitNewService(
   tx: ReadTx,
   id: string,
   requested: ServiceSpec,
-  { nowMs, images, message, isReleased }: SpecOrigin,
+  { nowMs, images, message, isReleased, ...origin }: SpecOrigin,
 ): Service {
   checkRestrictions(tx, requested, null)
   const resolved = resolveReferences(tx, withHiddenValues(tx, requested, null))
   const pinned = withImageId(withChosenOrders(resolved, null), undefined, images)
-  const spec = withDataSharing(tx, { id, spec: null }, pinned)
+  const spec = withDataSharing(tx, { id, spec: null }, pinned, origin)
   checkPorts(tx, spec, '', isReleased)
   checkVolumes(tx, spec)
   checkAutoscale(spec)
@@ -131,7 +129,7 @@ export function admitServiceUpdate(
   tx: ReadTx,
   service: Service,
   requested: ServiceSpec,
-  { nowMs, images, message = '', mayChangeMode, isReleased, announces }: SpecOrigin,
+  { nowMs, images, message = '', mayChangeMode, isReleased, ...origin }: SpecOrigin,
 ): Service | undefined {
   requireChangeable(service)
   const before = service.spec
@@ -158,7 +156,7 @@ export function admitServiceUpdate(
     service,
     images,
   )
-  const spec = withKeptRollbackOrder(withDataSharing(tx, service, pinned, announces), before)
+  const spec = withKeptRollbackOrder(withDataSharing(tx, service, pinned, origin), before)
   if (!equal(spec.endpoint, before?.endpoint)) checkPorts(tx, spec, service.id, isReleased)
   const isStopped = service.rollout?.phase === RolloutPhase.ROLLOUT_STOPPED
   if (equal(spec, before) && !isStopped)

@@ -1,12 +1,12 @@
 // Decides whether the updates of a service may run two versions on its data.
 // @see docs/design/delivery.md#two-versions-on-one-volume
-import type { Mount, ServiceSpec } from '../../../proto/index.ts'
+import type { ServiceSpec } from '../../../proto/index.ts'
 import { objectError } from '../../../runtime/errors.ts'
-import { holdsDatabase, storedRecords } from '../../../services/data/databases.ts'
-import { sharesData, withSharesData } from '../../../services/data/shared-data.ts'
+import { type DataSharing, sharesData, withSharing } from '../../../services/data/shared-data.ts'
 import { specName } from '../../../services/kinds/object-names.ts'
 import { declaresSharedData } from '../../../services/spec/default-order.ts'
 import { replacesTasks } from '../../../services/spec/diff.ts'
+import { databaseMount } from '../../data/shared-database.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
 export const SHARED_DATA_RISK = 'both versions write at once, which SQLite files may not survive'
@@ -19,19 +19,25 @@ interface StoredSpec {
   readonly spec: ServiceSpec | null
 }
 
+export interface SharingOrigin {
+  /** Whether the user is shown sharedDataAnnouncement(). */
+  readonly announces?: boolean
+  /** Set if the spec is part of a stack's file, or of the revision that a stack returns to. */
+  readonly from?: 'file' | 'revision'
+}
+
 /**
- * Sets UpdateConfig.shares_data, whatever the client has sent.
- * @param announces whether the user is shown sharedDataAnnouncement()
+ * Sets UpdateConfig.shares_data and shares_database, whatever the client has sent.
  * @throws StatusError FailedPrecondition if canary tasks rely on a declaration that has no effect
  */
 export function withDataSharing(
   tx: ReadTx,
   stored: StoredSpec,
   spec: ServiceSpec,
-  announces = false,
+  origin: SharingOrigin,
 ): ServiceSpec {
-  if (!declaresSharedData(spec)) return withSharesData(spec, undefined)
-  const accepted = withSharesData(spec, sharingOf(tx, stored, spec, announces))
+  if (!declaresSharedData(spec)) return withSharing(spec, {})
+  const accepted = withSharing(spec, sharingOf(tx, stored, spec, origin))
   if (sharesData(accepted) || !spec.rollout?.canary) return accepted
   const database = databaseMount(tx, stored.id, spec)
   const reason = database
@@ -48,21 +54,19 @@ function sharingOf(
   tx: ReadTx,
   { id, spec: before }: StoredSpec,
   spec: ServiceSpec,
-  announces: boolean,
-): boolean | undefined {
+  { announces, from }: SharingOrigin,
+): DataSharing {
   const wasDeclared = before !== null && declaresSharedData(before)
-  const earlier = before?.update?.sharesData
+  const earlier: DataSharing = before?.update ?? {}
   if (wasDeclared && !replacesTasks(before, spec)) return earlier
-  if (databaseMount(tx, id, spec)) return undefined
-  if (!wasDeclared || earlier !== undefined) return true
+  if (databaseMount(tx, id, spec)) {
+    // sharedDatabaseRisks() then requires --force, which a mere restart may have for other reasons.
+    const isAsked = from === 'file' || (!from && !wasDeclared)
+    return isAsked || earlier.sharesDatabase ? { sharesData: true, sharesDatabase: true } : {}
+  }
+  if (!wasDeclared || earlier.sharesData !== undefined) return { sharesData: true }
   // The two lines were stored without this effect, so their author may not expect it.
-  return announces ? false : undefined
-}
-
-/** Returns a mount with a recognized database, which two servers would corrupt. */
-export function databaseMount(tx: ReadTx, id: string, { task }: ServiceSpec): Mount | undefined {
-  const records = storedRecords(tx, id)
-  return task?.container?.mounts.find(mount => holdsDatabase(task, mount, records))
+  return announces ? { sharesData: false } : {}
 }
 
 /** Returns the notice for the last update that ignores a stored declaration. */

@@ -36,9 +36,13 @@ export function isComplete(slot: TaskSlot): boolean {
  */
 export function endRun(draft: PlanDraft, slots: readonly TaskSlot[]): void {
   if (!draft.service.runs?.current) return
-  const deadlineMs = runDeadlineMs(draft.service)
   if (isOver(draft, slots)) recordResult(draft, slots, verdictOf(slots))
-  else if (deadlineMs < Infinity) draft.due(deadlineMs)
+  else awaitDeadline(draft)
+}
+
+export function awaitDeadline(draft: PlanDraft): void {
+  const deadlineMs = runDeadlineMs(draft.service)
+  if (deadlineMs < Infinity) draft.due(deadlineMs)
 }
 
 export function isOverdue(draft: PlanDraft): boolean {

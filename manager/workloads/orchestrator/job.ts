@@ -6,7 +6,7 @@ import { unblockRun } from './blocked-run.ts'
 import type { PlanDraft } from './draft.ts'
 import { onLostNode } from './task-node.ts'
 import { coverNodes } from './global.ts'
-import { endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
+import { awaitDeadline, endRun, expireRun, isComplete, isOverdue } from './job-end.ts'
 import { decideSlots } from './slot/decide.ts'
 import { isStopped, type TaskSlot, slotsOf, wanted } from './slots.ts'
 import { isMigrating, migrationWait } from './update/wait.ts'
@@ -29,6 +29,7 @@ export function runJob(draft: PlanDraft, global: boolean): void {
     return
   }
   if (isOverdue(draft)) return expireRun(draft, slotsOf(draft, global))
+  if (draft.service.runs?.current?.dependencies) return awaitDeadline(draft)
   if (draft.service.spec?.schedule) unblockRun(draft, global)
   if (global) coverNodes(draft)
   const slots = slotsOf(draft, global)

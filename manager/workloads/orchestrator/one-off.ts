@@ -57,6 +57,7 @@ function interruption(draft: PlanDraft, task: Task): string | undefined {
       task.desiredState > TaskState.READY && observedState(task) >= TaskState.ASSIGNED
     return `node ${host} ${node ? 'is down' : 'was removed'}${mayHaveStarted ? ', so the result of the command is unknown' : ''}`
   }
+  if (draft.service.stopReason) return `the command was stopped: ${draft.service.stopReason}`
   if (onDrainedNode(draft, task)) return `node ${host} is drained`
   if (draft.situation.unfitIds.has(task.id))
     return 'the command was stopped: assigned node no longer meets constraints'

@@ -169,7 +169,7 @@ function awaitsProbe(task: Task): boolean {
   return observedState(task) === TaskState.RUNNING && task.status?.container?.health === 'starting'
 }
 
-function isHealthy(task: Task): boolean {
+export function isHealthy(task: Task): boolean {
   return observedState(task) === TaskState.RUNNING && !awaitsProbe(task)
 }
 

@@ -2,7 +2,7 @@ import { make } from '../../../proto/codec.ts'
 import { CatchUp, Overlap, type Schedule, type Service, v1 } from '../../../proto/index.ts'
 import { runDeadlineMs } from '../../../services/service/service.ts'
 import { latestTick, nextTick } from '../../../services/schedule/ticks.ts'
-import { beginRun, QUEUE_MAX } from './runs.ts'
+import { beginRequestedRun, beginRun, QUEUE_MAX } from './runs.ts'
 
 /**
  * Maximum delay for which a scheduled run is still considered on time. The tolerance is needed
@@ -70,5 +70,7 @@ function beginQueued(service: Service, nowMs: number): Service {
   const { runs } = service
   const [first, ...queued] = runs?.queued ?? []
   if (!runs || runs.current || !first) return service
-  return beginRun({ ...service, runs: { ...runs, queued } }, { dueAtMs: first.dueAtMs, nowMs })
+  const job = { ...service, runs: { ...runs, queued } }
+  const { dueAtMs } = first
+  return dueAtMs === 0 ? beginRequestedRun(job, nowMs) : beginRun(job, { dueAtMs, nowMs })
 }

@@ -66,6 +66,15 @@ export function beginRun<T extends RunState>(
   }
 }
 
+/** Starts a run that a user has asked for, which first waits for its dependencies. */
+export function beginRequestedRun(job: Service, nowMs: number): Service {
+  const begun = beginRun(job, { dueAtMs: 0, nowMs })
+  const awaited = job.spec?.schedule ? (job.spec.rollout?.dependsOn ?? []) : []
+  if (!awaited[0] || !begun.runs?.current) return begun
+  const dependencies = { awaited, detail: `waiting for ${awaited[0].service}` }
+  return { ...begun, runs: { ...begun.runs, current: { ...begun.runs.current, dependencies } } }
+}
+
 /** Skips the scheduled times that passed during a stop, and renews an interrupted run's deadline. */
 export function withResumedRuns(job: Service, nowMs: number): Service {
   const { runs, spec } = job

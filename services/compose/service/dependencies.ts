@@ -32,18 +32,18 @@ export function readDependencies(
         how.remark(`ignored because service "${name}" is not defined or its profile is not active`)
       return []
     }
-    if (isJobSection(context.services.get(name))) {
-      if (isJobSection(service)) how.warn(`job "${name}" is not started first; run it yourself`)
-      else
-        how.reportError(
-          `a service cannot depend on job "${name}", which no deploy runs; use pre_start instead`,
-        )
+    const isJob = isJobSection(context.services.get(name))
+    if (isJob && !isJobSection(service)) {
+      how.reportError(
+        `a service cannot depend on job "${name}", which no deploy runs; use pre_start instead`,
+      )
       return []
     }
+    const condition = long?.given('condition')?.word(CONDITIONS)
     return {
       service: serviceName(context.stack, name),
-      condition:
-        long?.given('condition')?.word(CONDITIONS) ?? DependencyCondition.DEPENDENCY_STARTED,
+      // A run always awaits the other job's completion. That condition would make it a migration.
+      condition: (isJob ? undefined : condition) ?? DependencyCondition.DEPENDENCY_STARTED,
       optional: !isRequired,
       restart: long?.get('restart')?.boolean() ?? false,
     }

@@ -143,6 +143,16 @@ t.test('works while the ledger cannot be written, and can be disabled', async t 
   t.equal(disabled.keeper.pressure, '')
 })
 
+t.test('a disk is exhausted well after its pressure has begun', async t => {
+  const disk = new FakeDisk()
+  const states: boolean[] = []
+  for (const bytes of [960, 985, 990, 960]) {
+    await filled(disk, bytes)
+    states.push(disk.keeper.isExhausted)
+  }
+  t.strictSame(states, [false, false, true, false])
+})
+
 t.test('disk pressure has hysteresis, and large disks are judged by free space', async t => {
   let pressure = ''
   const states = [94, 95.5, 94, 96, 92.5, 94].map(percent => {

@@ -4,6 +4,7 @@
 import t from 'tap'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
+import { sealConstraint } from '../../../services/seal/constraint.ts'
 import { aState, aTable } from './builders.ts'
 import { onN5, task, World } from './world.ts'
 
@@ -76,4 +77,18 @@ t.test('rejects a container that would be a way out', async t => {
     const prepared = w.networks.prepare(make(v1.Task, { ...onN5, ...init }), 500)
     t.match(await w.during(100, prepared), { code: 'FailedPrecondition', message })
   }
+})
+
+t.test('a network whose managers forget its seal is closed, and starts no copy', async t => {
+  const w = node()
+  const spec = { placement: { constraints: [sealConstraint('shop')] } }
+  const ofCopy = make(v1.Task, { ...onN5, spec })
+  t.match(await w.during(100, w.networks.prepare(ofCopy, 5_000)), { dns: ['10.5.0.254'] })
+  w.networks.update(aState([aTable(5, ['h1'], { internal: true })]))
+  await w.pass(6_000)
+  t.strictSame([w.kernel.sealed.text, [...w.kernel.filters.keys()]], [undefined, FILTERS])
+  t.match(await w.during(100, w.networks.prepare(ofCopy, 500)), {
+    code: 'FailedPrecondition',
+    message: 'the managers have not sealed network n5',
+  })
 })

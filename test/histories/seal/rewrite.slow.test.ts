@@ -112,7 +112,10 @@ const UNSEALABLE: Readonly<Record<string, readonly [object, string]>> = {
   writer: [{ volumes: ['/srv/live:/data'] }, 'the host path /srv/live cannot'],
   reader: [{ volumes: ['/srv/live:/data:ro'] }, 'the host path /srv/live cannot'],
   sockets: [{ volumes: ['/srv/pg/run:/sock:ro'] }, 'the host path /srv/pg/run cannot'],
-  socket: [{ volumes: ['/var/run/docker.sock:/s:ro'] }, 'the host path /var/run/docker.sock cannot'],
+  socket: [
+    { volumes: ['/var/run/docker.sock:/s:ro'] },
+    'the host path /var/run/docker.sock cannot',
+  ],
   root: [{ volumes: ['/:/host:ro'] }, 'the host path / cannot'],
   host: [{ network_mode: 'host' }, 'network mode host'],
   pid: [{ pid: 'host' }, 'pid mode host'],

@@ -35,6 +35,7 @@ const NOT_IN_COMPOSE = {
     Mount.imageId Mount.imageContent Mount.imageDigest
     Placement.platforms Platform.architecture Platform.os TaskSpec.forceUpdate
     UpdateConfig.sharesData UpdateConfig.sharesData=0 NetworkSpec.sealed NetworkSpec.sealed=0
+    UpdateConfig.sharesDatabase UpdateConfig.sharesDatabase=0
     UpdateConfig.defaultOrder=0 PreStart.serviceImage StepImage.registryAuth StepImage.version
     ImageVersion.id ImageVersion.content ImageVersion.digest`,
   'only in the Docker API': `ServiceSpec.explicitZeroWindow ServiceSpec.explicitZeroWindow=0

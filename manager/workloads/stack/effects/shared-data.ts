@@ -13,7 +13,7 @@ import {
 import { PATH_LABEL, volumeOfMount } from '../../../../services/data/bound-volume.ts'
 import { runsDatabase } from '../../../../services/data/databases.ts'
 import { isSystemPath } from '../../../../services/data/host-path.ts'
-import { sharesAllMounts } from '../../../../services/data/shared-data.ts'
+import { sharesAllMounts, sharesData } from '../../../../services/data/shared-data.ts'
 import { FILE_LABEL } from '../../../../services/project/project-path.ts'
 import { desiredReplicas } from '../../../../services/service/service.ts'
 import {
@@ -24,13 +24,10 @@ import {
 } from '../../../../services/spec/default-order.ts'
 import { sharingConflict } from '../../../../services/spec/validate-shared.ts'
 import { writtenClaims } from '../../../../services/task/shutdown.ts'
+import { databaseMount } from '../../../data/shared-database.ts'
 import { volumeKey } from '../../../data/volumes/added-replicas.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
-import {
-  databaseMount,
-  SHARED_DATA_RISK,
-  sharedDataAnnouncement,
-} from '../../admission/shared-data.ts'
+import { SHARED_DATA_RISK, sharedDataAnnouncement } from '../../admission/shared-data.ts'
 import { updateOrder } from './order.ts'
 
 const { Order } = v1.ServiceEffects
@@ -54,7 +51,9 @@ function adviceFor(tx: ReadTx, service: Service): string | undefined {
   if (!spec) return undefined
   const database = databaseMount(tx, id, spec)
   if (declaresSharedData(spec))
-    return database && `two versions never run at once on the database in ${database.source}`
+    return database && !sharesData(spec)
+      ? `two versions do not run at once on the database in ${database.source}`
+      : undefined
   if (database || runsDatabase({ spec: spec.task }) || isExplicitStopFirst(spec.update))
     return undefined
   const mounts = writtenClaims(spec.task).map(({ mount }) => mount)

@@ -12,8 +12,7 @@ import { advanceHandovers, handoverParties, hasHandover } from '../handover/adva
 import { advanceJointStops } from '../../joint-stop/advance.ts'
 import { hasRecreatedVolumes } from '../../joint-stop/find.ts'
 import { storedOwner } from '../../../state/owner.ts'
-import { isOutdated } from '../../../state/peer-release.ts'
-import { endangeredServices, stopEndangered } from '../seal/downgrade.ts'
+import { mayStopCopy, stopYielding, yieldingServices } from './yielding.ts'
 
 const DEBOUNCE_MS = 50
 /** Handovers are polled, because a successor can become ready or a name expire by time alone. */
@@ -23,7 +22,7 @@ const MOVE_RECHECK_MS = 500
 
 /**
  * Advances the handovers between services, and deletes resources that a stack no longer declares
- * once the last task that uses them has stopped. Also stops the sealed copies after a downgrade.
+ * once the last task that uses them has stopped. Also stops the sealed copies that have to yield.
  */
 export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
   const { store, clock } = deps
@@ -38,7 +37,7 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
     debounceMs: DEBOUNCE_MS,
     notice: change =>
       change.kind === 'stack' ||
-      (change.kind === 'node' && !!change.after && isOutdated(change.after)) ||
+      mayStopCopy(change) ||
       (change.kind === 'volume' && !mayRecreate && change.after?.isRecreated === true) ||
       (change.kind === 'service' &&
         (mayRecreate || parties.size > 0 || (!!change.after && hasHandover(change.after)))) ||
@@ -48,9 +47,9 @@ export function stackReconciler(deps: LoopDeps & SurveyDeps): LeaderLoop {
       isWaiting = true
     },
     pass: async writer => {
-      await writer.all(store.view(endangeredServices), {
+      await writer.all(store.view(yieldingServices), {
         subject: ({ id }) => ({ kind: 'service', id }),
-        change: (tx, { id }) => stopEndangered(tx, id),
+        change: stopYielding,
       })
       const involved = store.view(tx => tx.list('service').filter(hasHandover))
       parties = new Set(store.view(tx => involved.flatMap(each => handoverParties(tx, each))))

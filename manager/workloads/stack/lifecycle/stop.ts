@@ -24,10 +24,14 @@ export function stopServices(tx: Tx, stack: string): void {
         'FailedPrecondition',
         `stack ${stack}: hook ${nameOf(service)} is running; wait for it to finish, or end it with: skein service rm ${nameOf(service)}`,
       )
-    // A service may keep no volumes yet, for example if `docker stack deploy` deployed it.
-    const needsRecord = !service.keptVolumes && service.spec !== null && !isJob(service.spec)
-    tx.update('service', { ...(needsRecord ? withRenewal(service, 0) : service), stopped: true })
+    tx.update('service', stoppedService(service))
   }
+}
+
+export function stoppedService(service: Service): Service {
+  // A service may keep no volumes yet, for example if `docker stack deploy` deployed it.
+  const needsRecord = !service.keptVolumes && service.spec !== null && !isJob(service.spec)
+  return { ...(needsRecord ? withRenewal(service, 0) : service), stopped: true }
 }
 
 /** A drill also stops services outside any stack. Such a service is started by its own name. */
@@ -41,7 +45,7 @@ export function startServices(tx: Tx, stack: string, nowMs: number): readonly St
   requireNoRemoval(tx, stack)
   requireNoRollback(tx, stack)
   const services = startableServices(tx, stack).filter(({ stopped }) => stopped)
-  for (const { stopped: _, ...service } of services)
+  for (const { stopped: _, stopReason: _reason, ...service } of services)
     tx.update('service', transition(withResumedRuns(service, nowMs), { kind: 'start' }, nowMs))
   const step = { kind: 'stack', name: stack, change: StackChange.CHANGE }
   const details = ['stopped → running']

@@ -110,6 +110,7 @@ export class StackServiceUpdates {
       images: resolved,
       mayChangeMode: true,
       announces: true,
+      from: this.#declared.isRollback ? 'revision' : 'file',
       isReleased: this.isReleased,
     }
   }
