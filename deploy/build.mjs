@@ -76,6 +76,7 @@ const cliSource = readFileSync(cliBundle, 'utf8').replace(/[\x80-\uffff]/g, esca
 writeFileSync(cliBundle, `(function (module, require, __filename) {${cliSource}\n})\n`)
 writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
 bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'])
+bundle('daemon', ['copy-files.ts'], { ...script('copy-files'), outExtension: { '.js': '.cjs' } })
 // Each program that outlives the daemon is one file, which the daemon can keep open or copy.
 bundle('daemon', ['check-passwords.ts'], { splitting: false })
 bundle('daemon', ['dns/standby.ts'], { ...script('dns-standby'), outExtension: { '.js': '.cjs' } })

@@ -11,7 +11,7 @@ import * as fs from 'node:fs/promises'
  * Gets a handle to the inode without opening the file itself, which could block (for a FIFO) or
  * have side effects (for a device).
  */
-const O_PATH = 0o10_000_000
+export const O_PATH = 0o10_000_000
 const READ_BYTES = 256 * 1024
 const COMPARE_BYTES = 2 * 2 ** 20
 const BLOCK_BYTES = 64 * 1024
@@ -161,7 +161,7 @@ export class PinnedFile {
    * Gives this regular file the content of `source` by writing only the blocks that differ. Unlike
    * a full copy, this does not have to wait for the disk if both files are cached.
    */
-  async patchFrom(source: PinnedFile, signal: AbortSignal): Promise<void> {
+  async patchFrom(source: PinnedFile): Promise<void> {
     const [wanted, found] = [Buffer.allocUnsafe(COMPARE_BYTES), Buffer.allocUnsafe(COMPARE_BYTES)]
     const from = await fs.open(source.#self('file'), 'r')
     let to: fs.FileHandle | undefined
@@ -169,7 +169,6 @@ export class PinnedFile {
       to = await fs.open(this.#self('file'), 'r+')
       await to.truncate(source.facts.size)
       for (let position = 0; ;) {
-        signal.throwIfAborted()
         const { bytesRead: length } = await from.read(wanted, 0, COMPARE_BYTES, position)
         if (length === 0) return
         const { bytesRead } = await to.read(found, 0, length, position)
@@ -280,11 +279,16 @@ export class PinnedFile {
   }
 
   #at(name: string): Buffer {
-    // Characters above U+00FF would be truncated to one byte, which could turn them into a slash.
-    if (['', '.', '..'].includes(name) || /[/\u0100-\uffff]/.test(name))
-      throw new Error(`invalid file name ${JSON.stringify(name)}`)
-    return Buffer.from(`${this.#self('directory')}/${name}`, 'latin1')
+    return entryPath(this.#self('directory'), name)
   }
+}
+
+/** Appends one name to the path of an open directory. @throws Error if it could lead elsewhere */
+export function entryPath(directory: string, name: string): Buffer {
+  // Characters above U+00FF would be truncated to one byte, which could turn them into a slash.
+  if (['', '.', '..'].includes(name) || /[/\u0100-\uffff]/.test(name))
+    throw new Error(`invalid file name ${JSON.stringify(name)}`)
+  return Buffer.from(`${directory}/${name}`, 'latin1')
 }
 
 /** Returns the runs of blocks in which `found` differs from `wanted`. */

@@ -2,28 +2,24 @@
 // application copy the regular files. The last pass, for which nothing may write to the source,
 // copies the files that have changed since, and lets rsync add everything that has no content.
 import { basename, dirname } from 'node:path'
+import type { PathScope } from '../../proto/index.ts'
 import { messageOf, StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { LONG_MS, runTool } from '../tools/run-tool.ts'
+import type { Flush } from './local-copy/changes.ts'
+import { runCopier } from './local-copy/copier.ts'
+import { listTree } from './local-copy/listing.ts'
 import {
-  type Changes,
-  changesOf,
-  type Flush,
-  LARGE_BYTES,
-  outdatedStampOf,
-  stampOf,
-} from './local-copy/changes.ts'
-import { COPY_FUNCTIONS, FileCopier, type LinkedFile } from './local-copy/files.ts'
-import { type ListedEntry, listTree } from './local-copy/listing.ts'
-import { type CopyPass, copyError, type LocalCopyDeps, runScript } from './local-copy/tools.ts'
+  COPY_FUNCTIONS,
+  type CopyPass,
+  copyError,
+  type LocalCopyDeps,
+  runScript,
+} from './local-copy/tools.ts'
 import { PRESERVE_FLAGS } from './rsync.ts'
-import { allFinished } from './suspension.ts'
-import { VolumeTree } from './volume-tree.ts'
 
-/** The number of tools that the last pass runs concurrently. */
-const WORKERS = 3
-/** The number of small files that one tool copies. Each needs a file descriptor. */
-const BATCH_FILES = 200
+/** If the first pass takes longer than this, a second one shortens the pause. */
+export const CATCH_UP_MS = 2_000
 
 /**
  * Prints "yes" if a file under $1, preferably a small one, can be cloned into the directory $2. If
@@ -44,7 +40,7 @@ try "$1" -size -2048 || try "$1" || {
 }; true`
 /** Prints the time, and the device and type of the file system of $1, and then flushes it. */
 const FLUSH = 'echo $(date +%s.%N) $(stat -L -c %d "$1") $(stat -f -c %T "$1") && sync -f "$1"'
-const BEGIN = `mkdir -p "$1" && rm -rf "$2" && mkdir -m 700 "$2" && cd "$2" && mkdir $(seq ${WORKERS})`
+const BEGIN = 'mkdir -p "$1" && rm -rf "$2" && mkdir -m 700 "$2"'
 const RSYNC = `rsync ${PRESERVE_FLAGS.join(' ')} --no-recursive --dirs`
 /** Copies the entries that the file $3 lists, and then the attributes of the root. */
 const FINISH = `{ [ ! -s "$3" ] || ${RSYNC} --from0 --files-from="$3" "$1/" "$2/"; } &&
@@ -55,7 +51,7 @@ const FINISH = `{ [ ! -s "$3" ] || ${RSYNC} --from0 --files-from="$3" "$1/" "$2/
  * which is created if necessary. It tries to make such a copy, and does not write to the source.
  */
 export async function supportsReflinks(
-  { commands }: Pick<LocalCopyDeps, 'commands'>,
+  { commands }: LocalCopyDeps,
   source: string,
   destination: string,
 ): Promise<boolean> {
@@ -66,7 +62,8 @@ export async function supportsReflinks(
 interface SavedProgress {
   readonly flush: Flush | undefined
   readonly hasReflinks: boolean | undefined
-  readonly stamps: readonly (readonly [string, string])[]
+  /** Another format is ignored, and all files are then copied again. */
+  readonly stamps: unknown
 }
 
 /**
@@ -78,22 +75,17 @@ export class LocalCopy {
   readonly #source: string
   readonly #destination: string
   readonly #staging: string
-  readonly #isCopied: ((path: string) => boolean) | undefined
+  readonly #scope: PathScope | undefined
   /** What the destination contains. Undefined before the first pass, and after a failed one. */
-  #stamps: Map<string, string> | undefined
+  #stamps: string | undefined
   #flush: Flush | undefined
   #hasReflinks: boolean | undefined
   #bytes = 0
   #copiedBytes = 0
 
-  /** @param isCopied selects entries by their relative path. The other two paths are absolute. */
-  constructor(
-    deps: LocalCopyDeps,
-    source: string,
-    destination: string,
-    isCopied?: (path: string) => boolean,
-  ) {
-    this.#isCopied = isCopied
+  /** Both paths are absolute. @param scope the part of the source to copy, by default all */
+  constructor(deps: LocalCopyDeps, source: string, destination: string, scope?: PathScope) {
+    this.#scope = scope
     this.#deps = deps
     this.#source = source
     this.#destination = destination
@@ -131,7 +123,7 @@ export class LocalCopy {
    * destination has been synced, and until the next pass begins.
    */
   save(): string {
-    const stamps = [...(this.#stamps ?? [])]
+    const stamps = this.#stamps
     const saved: SavedProgress = { flush: this.#flush, hasReflinks: this.#hasReflinks, stamps }
     return JSON.stringify(saved)
   }
@@ -141,120 +133,38 @@ export class LocalCopy {
     const { flush, hasReflinks, stamps } = JSON.parse(text) as SavedProgress
     this.#flush = flush
     this.#hasReflinks = hasReflinks
-    this.#stamps = stamps.length > 0 ? new Map(stamps) : undefined
+    this.#stamps = typeof stamps === 'string' ? stamps : undefined
   }
 
   async #update(pass: CopyPass): Promise<void> {
     const deps = this.#deps
-    await runScript(deps, pass, [BEGIN, this.#destination, this.#staging])
-    const flushed = pass.isInUse ? await runScript(deps, pass, [FLUSH, this.#source]) : undefined
+    const [source, destination, staging] = [this.#source, this.#destination, this.#staging]
+    await runScript(deps, pass, [BEGIN, destination, staging])
+    const flushed = pass.isInUse ? await runScript(deps, pass, [FLUSH, source]) : undefined
     const [atS, device = '', type = ''] = flushed?.trim().split(' ') ?? []
-    this.#hasReflinks ??= await supportsReflinks(deps, this.#source, this.#staging)
-    this.#stamps ??= await this.#listDestination(pass)
-    const [stamps, hasReflinks] = [this.#stamps, this.#hasReflinks]
-    const listed = (await listTree(deps, pass, this.#source)).filter(
-      ({ path }) => this.#isCopied?.(Buffer.from(path, 'latin1').toString()) ?? true,
-    )
-    this.#bytes = sizeOf(listed)
     const inUseAtS = atS === undefined ? undefined : Number(atS)
-    const changes = changesOf(listed, { stamps, flush: this.#flush, hasReflinks, inUseAtS })
-    await this.#arrange(pass, changes, stamps)
-    await this.#copyFiles(pass, changes, stamps)
-    if (inUseAtS === undefined) return this.#finish(pass, listed, changes, stamps)
+    const hasReflinks = (this.#hasReflinks ??= await supportsReflinks(deps, source, staging))
+    const [listing, found, names] = [`${staging}/listing`, `${staging}/found`, `${staging}/names`]
+    if (this.#stamps === undefined) {
+      this.#flush = undefined
+      await listTree(deps, { ...pass, isInUse: false }, destination, found)
+    }
+    await listTree(deps, pass, source, listing)
+    const job = {
+      source,
+      destination,
+      staging,
+      listing,
+      names,
+      scope: this.#scope,
+      copies: this.#stamps === undefined ? { listing: found } : { stamps: this.#stamps },
+      situation: { flush: this.#flush, hasReflinks, inUseAtS },
+    }
+    const result = await runCopier(deps, pass, job, bytes => (this.#copiedBytes += bytes))
+    this.#stamps = result.stamps
+    this.#bytes = result.bytes
+    if (inUseAtS === undefined) await runScript(deps, pass, [FINISH, source, destination, names])
     // A file system in memory never marks its pages as clean.
-    this.#flush = ['tmpfs', 'ramfs'].includes(type) ? undefined : { atS: inUseAtS, device }
+    else this.#flush = ['tmpfs', 'ramfs'].includes(type) ? undefined : { atS: inUseAtS, device }
   }
-
-  async #listDestination(pass: CopyPass): Promise<Map<string, string>> {
-    const found = await listTree(this.#deps, { ...pass, isInUse: false }, this.#destination)
-    return new Map(found.map(entry => [entry.path, outdatedStampOf(entry)]))
-  }
-
-  /** Removes the outdated entries, which makes room for their successors, and adds directories. */
-  async #arrange(pass: CopyPass, changes: Changes, stamps: Map<string, string>): Promise<void> {
-    await using tree = new VolumeTree(await this.#deps.pinDirectory(this.#destination))
-    for (const path of changes.remove) {
-      pass.signal.throwIfAborted()
-      const parent = await tree.parentOf(path)
-      if (parent.kind === 'found' && !(await parent.directory.unlink(parent.name)))
-        await parent.directory.removeDirectory(parent.name)
-      stamps.delete(path)
-    }
-    await tree.reset()
-    for (const entry of changes.directories) {
-      pass.signal.throwIfAborted()
-      const parent = await tree.parentOf(entry.path)
-      if (parent.kind !== 'found') continue
-      await parent.directory.makeDirectory(parent.name, 0o700)
-      stamps.set(entry.path, stampOf(entry))
-    }
-  }
-
-  async #copyFiles(pass: CopyPass, changes: Changes, stamps: Map<string, string>): Promise<void> {
-    for (const entry of changes.patch) stamps.set(entry.path, outdatedStampOf(entry))
-    const jobs = [
-      ...(pass.isInUse ? [] : changes.patch).map(entry => (to: FileCopier) => to.patch(entry)),
-      ...batchesOf(changes.copy).map(batch => async (to: FileCopier) => {
-        const created = await to.copy(batch, this.#hasReflinks === true)
-        for (const entry of created) stamps.set(entry.path, stampOf(entry))
-        this.#copiedBytes += sizeOf(created)
-      }),
-    ]
-    const work = async (copier: FileCopier): Promise<void> => {
-      try {
-        for (let job = jobs.shift(); job; job = jobs.shift()) await job(copier)
-      } finally {
-        // After a failure, the other workers begin nothing new.
-        jobs.length = 0
-      }
-    }
-    const places = { source: this.#source, destination: this.#destination }
-    const length = Math.min(pass.isInUse ? 1 : WORKERS, jobs.length)
-    await allFinished(
-      Array.from({ length }, (_, at) =>
-        FileCopier.use(
-          this.#deps,
-          pass,
-          { ...places, staging: `${this.#staging}/${at + 1}` },
-          work,
-        ),
-      ),
-    )
-  }
-
-  /** Adds links and special files, and the attributes of directories and patched files. */
-  async #finish(
-    pass: CopyPass,
-    listed: readonly ListedEntry[],
-    { patch }: Changes,
-    stamps: Map<string, string>,
-  ): Promise<void> {
-    const entries = [...listed.filter(({ type }) => type !== 'f'), ...patch]
-    // Without the prefix, rsync would take a name that begins with "#" for a comment.
-    const names = Buffer.from(entries.map(({ path }) => `./${path}\0`).join(''), 'latin1')
-    const staging = await this.#deps.pinDirectory(this.#staging)
-    try {
-      await staging.append('names', names)
-    } finally {
-      await staging.close()
-    }
-    const list = `${this.#staging}/names`
-    await runScript(this.#deps, pass, [FINISH, this.#source, this.#destination, list])
-    for (const entry of entries) stamps.set(entry.path, stampOf(entry))
-  }
-}
-
-function sizeOf(entries: readonly ListedEntry[]): number {
-  let bytes = 0
-  for (const { type, size, allocatedBytes, links } of entries)
-    if (type === 'f') bytes += Math.min(size, allocatedBytes) / Math.max(1, links)
-  return Math.round(bytes)
-}
-
-function batchesOf(files: readonly LinkedFile[]): readonly (readonly LinkedFile[])[] {
-  const batches = files.filter(([{ size }]) => size >= LARGE_BYTES).map(file => [file])
-  const small = files.filter(([{ size }]) => size < LARGE_BYTES)
-  for (let at = 0; at < small.length; at += BATCH_FILES)
-    batches.push(small.slice(at, at + BATCH_FILES))
-  return batches
 }

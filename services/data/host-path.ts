@@ -1,6 +1,9 @@
 // Finds the host paths used by bind mounts and determines which of them contain application data.
 import { type Mount, MountType, VolumeLocality } from '../../proto/index.ts'
+import { isWithin } from './path-overlap.ts'
 import { isTimeZoneMount } from './time-zone.ts'
+
+export { isWithin, pathsOverlap } from './path-overlap.ts'
 
 /** The source of a bind mount. */
 export interface BoundPath {
@@ -64,16 +67,6 @@ export function isShareableMount({ type, source }: Pick<Mount, 'type' | 'source'
  */
 export function isVolatile(path: string): boolean {
   return VOLATILE.test(path)
-}
-
-/** Whether `path` is `directory` or is inside it. */
-export function isWithin(path: string, directory: string): boolean {
-  return path === directory || path.startsWith(directory === '/' ? '/' : `${directory}/`)
-}
-
-/** Whether the two paths are equal or one contains the other. */
-export function pathsOverlap(a: string, b: string): boolean {
-  return isWithin(a, b) || isWithin(b, a)
 }
 
 /**

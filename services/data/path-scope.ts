@@ -1,7 +1,7 @@
 // The part of a volume that a checkpoint covers.
 // @see docs/design/checkpoints.md#overlapping-paths
 import type { PathScope } from '../../proto/index.ts'
-import { isWithin, pathsOverlap } from './host-path.ts'
+import { isWithin, pathsOverlap } from './path-overlap.ts'
 
 export const WHOLE_SCOPE: PathScope = { only: [''], skipped: [] }
 

@@ -2,7 +2,6 @@
 import { basename } from 'node:path'
 import type { CheckpointSource } from '../../../proto/index.ts'
 import { decodeUtf8 } from '../../../runtime/decode.ts'
-import { isInScope } from '../../../services/data/path-scope.ts'
 import type { BackupDeps } from '../backup.ts'
 import type { LocalEngineVolume } from '../engine-volumes.ts'
 import { LocalCopy, supportsReflinks } from '../local-copy.ts'
@@ -38,9 +37,7 @@ export class SourceCopy {
     this.#deps = deps
     this.#source = source
     this.#data = data
-    const { scope } = source
-    const isCopied = scope ? (path: string): boolean => isInScope(scope, path) : undefined
-    this.#local = new LocalCopy(deps, data.path, copy.path, isCopied)
+    this.#local = new LocalCopy(deps, data.path, copy.path, source.scope ?? undefined)
   }
 
   /** The size of the data, as of the latest pass. */

@@ -10,6 +10,7 @@ import { type Clock, sleep } from '../../../runtime/clock.ts'
 import { hasCode, messageOf, StatusError } from '../../../runtime/errors.ts'
 import type { BackupDeps } from '../backup.ts'
 import type { Barrier } from '../barrier.ts'
+import { CATCH_UP_MS } from '../local-copy.ts'
 import { type CopyPass, diskFullError } from '../local-copy/tools.ts'
 import { requireCurrentData } from '../moved.ts'
 import { type QuiesceOptions, whileQuiesced } from '../quiesce.ts'
@@ -21,8 +22,6 @@ import { findData } from './data.ts'
 import { SourceCopy } from './source-copy.ts'
 import { diskOf, requireSpace, type SpaceDeps, whileSpaceLasts } from '../space.ts'
 
-/** If the first pass takes longer than this, a second one shortens the pause. */
-const CATCH_UP_MS = 2_000
 /** The time between further passes, while other nodes are still in their first. */
 const WAITING_MS = 5_000
 /** The pause may last this long, or as long as the first pass. */

@@ -8,8 +8,8 @@
 // A write sets the ctime when it begins, and can last through both the flush and the copy. A
 // reflink waits for it, but an ordinary read on ext4 does not. Without reflinks, the files that
 // were written shortly before the flush are therefore copied again too.
-import type { LinkedFile } from './files.ts'
-import type { ListedEntry } from './listing.ts'
+import { addTo } from '../../../runtime/collections.ts'
+import { type ListedEntry, parseEntry } from './listing.ts'
 
 /** From this size, a file gets its own tool, and is worth updating in place. */
 export const LARGE_BYTES: number = 8 * 2 ** 20
@@ -21,9 +21,6 @@ const WRITE_S = 10
 const TICK_S = 0.05
 /** The same for file systems that store only whole seconds. */
 const COARSE_TICK_S = 2
-const DIRECTORY = 'd'
-/** Begins the stamp of a regular file with one link. On its own, it matches no version. */
-const SINGLE_FILE = 'f1:'
 
 /** When a file system was flushed. */
 export interface Flush {
@@ -32,8 +29,6 @@ export interface Flush {
 }
 
 export interface Situation {
-  /** The stamp of each path in the destination, with each directory before its entries. */
-  readonly stamps: ReadonlyMap<string, string>
   /** The flush that preceded the copies. If there was none, every file counts as changed. */
   readonly flush: Flush | undefined
   readonly hasReflinks: boolean
@@ -41,79 +36,92 @@ export interface Situation {
   readonly inUseAtS: number | undefined
 }
 
-export interface Changes {
-  /** Paths to remove first, with each directory after its entries. */
-  readonly remove: readonly string[]
-  readonly directories: readonly ListedEntry[]
-  readonly copy: readonly LinkedFile[]
-  /** Files whose outdated copies are kept, so that the last pass can update them in place. */
-  readonly patch: readonly ListedEntry[]
+/** All paths of one inode. */
+export type LinkedFile = readonly [ListedEntry, ...ListedEntry[]]
+
+export type Change =
+  /** Removes an outdated entry of the destination. A directory comes before its entries. */
+  | { readonly kind: 'remove'; readonly entry: ListedEntry }
+  | { readonly kind: 'directory'; readonly entry: ListedEntry }
+  | { readonly kind: 'copy'; readonly file: LinkedFile }
+  /** Keeps an outdated copy, so that the last pass can update it in place. */
+  | { readonly kind: 'patch'; readonly entry: ListedEntry }
+  /** Leaves a file to a later pass. */
+  | { readonly kind: 'omit'; readonly entry: ListedEntry }
+
+/** An entry of the source, and the version of it that the destination has. */
+interface EntryPair {
+  readonly entry: ListedEntry
+  readonly copied: ListedEntry | undefined
 }
 
-/** Identifies the version of a source entry. */
-export function stampOf({ type, links, device, inode, size, changed }: ListedEntry): string {
-  return type === DIRECTORY ? DIRECTORY : `${type}${links}:${device}:${inode}:${size}:${changed}`
-}
-
-/** Returns the stamp for a copy whose version is unknown. */
-export function outdatedStampOf({ type, links }: ListedEntry): string {
-  return type === DIRECTORY ? DIRECTORY : `${type}${links}:`
-}
-
-export function changesOf(listed: readonly ListedEntry[], situation: Situation): Changes {
-  const { stamps, hasReflinks, inUseAtS } = situation
-  const kept = new Set<string>()
-  const [directories, patch, copy]: [ListedEntry[], ListedEntry[], LinkedFile[]] = [[], [], []]
-  for (const file of byInode(listed)) {
-    const [entry] = file
-    const isLarge = entry.size >= LARGE_BYTES
-    const isBusy = inUseAtS !== undefined && Number(entry.changed) > inUseAtS - BUSY_S
-    if (file.every(each => isCurrent(each, situation))) for (const { path } of file) kept.add(path)
-    else if (entry.type === DIRECTORY) directories.push(entry)
-    else if (entry.type !== 'f') continue
-    else if (!hasReflinks && canPatch(entry, stamps) && (isBusy || inUseAtS === undefined)) {
-      kept.add(entry.path)
-      patch.push(entry)
+/**
+ * Compares the source with the destination. Both lists are sorted by path and read once, and only
+ * the files that have several links are kept in memory.
+ * @param copies the lines of the destination's entries
+ */
+export function* changesOf(
+  listed: Iterable<ListedEntry>,
+  copies: Iterator<string, undefined>,
+  situation: Situation,
+): Generator<Change> {
+  const linked = new Map<string, EntryPair[]>()
+  let line = copies.next().value
+  for (const entry of listed) {
+    let copied: ListedEntry | undefined
+    for (; line !== undefined && !copied; line = copies.next().value) {
+      // Most lines are equal, and need not be parsed twice.
+      const next = line === entry.line ? entry : parseEntry(line)
+      if (next.path === entry.path) copied = next
+      else if (next.path < entry.path) yield { kind: 'remove', entry: next }
+      else break
     }
-    // Writes to a file with a reflink fragment it, which would slow down its last reflink.
-    else if (!(hasReflinks && isLarge && isBusy)) copy.push(file)
+    const pair = { entry, copied }
+    if (entry.type === 'f' && entry.links > 1) addTo(linked, `${entry.device}:${entry.inode}`, pair)
+    else if (!isCurrent(pair, situation)) yield* replacing(pair, [], situation)
   }
-  const remove = [...stamps.keys()].filter(path => !kept.has(path)).toReversed()
-  return { remove, directories, copy, patch }
+  for (; line !== undefined; line = copies.next().value)
+    yield { kind: 'remove', entry: parseEntry(line) }
+  for (const [first, ...others] of linked.values())
+    if (first && ![first, ...others].every(pair => isCurrent(pair, situation)))
+      yield* replacing(first, others, situation)
 }
 
-function isCurrent(entry: ListedEntry, { stamps, flush, hasReflinks }: Situation): boolean {
-  if (stamps.get(entry.path) !== stampOf(entry)) return false
+function isCurrent({ entry, copied }: EntryPair, { flush, hasReflinks }: Situation): boolean {
+  if (entry.type === 'd') return copied?.type === 'd'
+  if (copied?.stamp !== entry.stamp) return false
   if (entry.type !== 'f') return true
   const tickS = /\.0+$/.test(entry.changed) ? COARSE_TICK_S : TICK_S
   const marginS = tickS + (hasReflinks ? 0 : WRITE_S)
   return entry.device === flush?.device && Number(entry.changed) < flush.atS - marginS
 }
 
-/** A mostly sparse file is faster to copy than to compare. */
-function canPatch(entry: ListedEntry, stamps: Situation['stamps']): boolean {
-  const { path, links, size, allocatedBytes } = entry
-  if (links > 1 || size < LARGE_BYTES || allocatedBytes < size / 4) return false
-  return stamps.get(path)?.startsWith(SINGLE_FILE) === true
+/** @param others the other paths of the same inode */
+function replacing(
+  first: EntryPair,
+  others: readonly EntryPair[],
+  { hasReflinks, inUseAtS }: Situation,
+): readonly Change[] {
+  const { entry } = first
+  const isBusy = inUseAtS !== undefined && Number(entry.changed) > inUseAtS - BUSY_S
+  if (!hasReflinks && canPatch(first) && (isBusy || inUseAtS === undefined))
+    return [{ kind: 'patch', entry }]
+  const changes: Change[] = []
+  for (const { copied } of [first, ...others])
+    if (copied) changes.push({ kind: 'remove', entry: copied })
+  if (entry.type === 'd') changes.push({ kind: 'directory', entry })
+  if (entry.type !== 'f') return changes
+  const file: LinkedFile = [entry, ...others.map(other => other.entry)]
+  // Writes to a file with a reflink fragment it, which would slow down its last reflink.
+  if (hasReflinks && isBusy && entry.size >= LARGE_BYTES)
+    for (const each of file) changes.push({ kind: 'omit', entry: each })
+  else changes.push({ kind: 'copy', file })
+  return changes
 }
 
-function byInode(listed: readonly ListedEntry[]): readonly LinkedFile[] {
-  const files: LinkedFile[] = []
-  const linked = new Map<string, ListedEntry[]>()
-  // A directory that changes while it is being read can list a name twice.
-  const seen = new Set<string>()
-  for (const entry of listed) {
-    if (seen.has(entry.path)) continue
-    seen.add(entry.path)
-    const key = entry.type === 'f' && entry.links > 1 ? `${entry.device}:${entry.inode}` : ''
-    const others = linked.get(key)
-    if (others) {
-      others.push(entry)
-      continue
-    }
-    const file: [ListedEntry] = [entry]
-    files.push(file)
-    if (key !== '') linked.set(key, file)
-  }
-  return files
+/** A mostly sparse file is faster to copy than to compare. */
+function canPatch({ entry, copied }: EntryPair): boolean {
+  const { size, allocatedBytes } = entry
+  if (size < LARGE_BYTES || allocatedBytes < size / 4) return false
+  return [entry, copied].every(each => each?.type === 'f' && each.links === 1)
 }

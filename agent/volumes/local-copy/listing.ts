@@ -2,8 +2,12 @@
 import { type CopyPass, type LocalCopyDeps, runScript } from './tools.ts'
 
 export interface ListedEntry {
-  /** The path below the root, with one character per byte. */
+  /** The entry as it is listed. Like `path`, it has one character per byte. */
+  readonly line: string
+  /** The path below the root. */
   readonly path: string
+  /** Identifies the entry's version. */
+  readonly stamp: string
   /** The type as `find` prints it: `f` for a regular file, `d` for a directory. */
   readonly type: string
   readonly links: number
@@ -15,33 +19,56 @@ export interface ListedEntry {
   readonly changed: string
 }
 
-/** `find` never follows a symbolic link, even one that replaces a directory while it runs. */
-const LIST = String.raw`exec 3>&1
-errors=$(find "$1/" -mindepth 1 -printf '%y %n %D %i %s %b %C@ %P\0' 2>&1 >&3) && exit
-[ -n "$errors" ] && [ -d "$1" ] && [ "$2" = true ] && exit
-echo "$errors" >&2; exit 1`
-const LINE = /^(\S+) (\S+) (\S+) (\S+) (\S+) (\S+) (\S+) (.*)$/s
+/**
+ * `find` never follows a symbolic link, even one that replaces a directory while it runs. It can
+ * list a name twice if the directory changes.
+ */
+const LIST = String.raw`list() {
+  errors=$(find "$1/" -mindepth 1 -printf '%b %y %n %D %i %s %C@ %P\0' 2>&1 >&3) && return
+  [ -n "$errors" ] && [ -d "$1" ] && [ "$2" = true ] && return
+  echo "$errors" >&2; false
+} 3>&1
+{ list "$@" && : >"$3.complete"; } | sort -zu -t ' ' -k 8 -S 32M -T "$(dirname "$3")" -o "$3" &&
+  [ -f "$3.complete" ]`
+const FIELDS = /^(\d+) ((\w) (\d+) (\S+) (\S+) (\d+) (\S+)) /
 
 /**
- * Lists each directory before its entries. If the tree is in use, entries that cannot be read are
- * omitted, because they have probably been removed or replaced.
+ * Writes the entries to the new file `output`, sorted by path and each followed by a null byte. If
+ * the tree is in use, entries that cannot be read are omitted, because they have probably been
+ * removed or replaced.
  */
 export async function listTree(
   deps: LocalCopyDeps,
   pass: CopyPass,
   root: string,
-): Promise<readonly ListedEntry[]> {
-  const entries: ListedEntry[] = []
-  let rest = ''
-  await runScript(deps, pass, [LIST, root, String(pass.isInUse)], chunk => {
-    const lines = (rest + chunk.toString('latin1')).split('\0')
-    rest = lines.pop() ?? ''
-    for (const line of lines) {
-      const [, type = '', links, device = '', inode = '', size, blocks, changed = '', path = ''] =
-        LINE.exec(line) ?? []
-      const sizes = { size: Number(size), allocatedBytes: Number(blocks) * 512 }
-      entries.push({ path, type, links: Number(links), device, inode, changed, ...sizes })
-    }
-  })
-  return entries
+  output: string,
+): Promise<void> {
+  await runScript(deps, pass, [LIST, root, String(pass.isInUse), output])
+}
+
+export function parseEntry(line: string): ListedEntry {
+  const fields = FIELDS.exec(line)
+  if (!fields) throw new Error(`invalid entry in a list of files: ${JSON.stringify(line)}`)
+  return {
+    line,
+    path: line.slice(fields[0].length),
+    allocatedBytes: Number(fields[1]) * 512,
+    stamp: fields[2] ?? '',
+    type: fields[3] ?? '',
+    links: Number(fields[4]),
+    device: fields[5] ?? '',
+    inode: fields[6] ?? '',
+    size: Number(fields[7]),
+    changed: fields[8] ?? '',
+  }
+}
+
+/** Returns the entry for a copy whose version is unknown. */
+export function outdatedEntry({ type, links, path }: ListedEntry): ListedEntry {
+  return parseEntry(`0 ${type} ${links} - - 0 - ${path}`)
+}
+
+/** Returns this path's share of the size of a regular file, without its holes. */
+export function bytesOf({ type, size, allocatedBytes, links }: ListedEntry): number {
+  return type === 'f' ? Math.min(size, allocatedBytes) / Math.max(1, links) : 0
 }

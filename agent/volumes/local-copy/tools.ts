@@ -1,15 +1,25 @@
 // Runs the host tools that list and copy files for a local copy.
 import { StatusError } from '../../../runtime/errors.ts'
-import type { PinDirectory } from '../../../runtime/pinned-file.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
 import type { Commands } from '../../tools/commands.ts'
 
 /** Timeout for one tool, which may have to copy a file of several terabytes. */
-const TOOL_MS = 24 * 3_600_000
+export const TOOL_MS: number = 24 * 3_600_000
+
+/**
+ * Defines `copy`, and `clone`, which makes reflinks in the current directory. Btrfs requires both
+ * files to have the same nodatacow flag, which a new file inherits from its directory.
+ */
+export const COPY_FUNCTIONS = `copy() {
+  cp -L --remove-destination --preserve=mode,ownership,timestamps,xattr -t . "$@"
+}
+clone() {
+  copy --reflink=always "$@" || { chattr +C . && copy --reflink=always "$@"; } ||
+    { chattr -C . && copy --reflink=always "$@"; }
+} 2>/dev/null`
 
 export interface LocalCopyDeps {
   readonly commands: Commands
-  readonly pinDirectory: PinDirectory
 }
 
 export interface CopyPass {
@@ -23,15 +33,16 @@ export interface CopyPass {
  * @throws StatusError ResourceExhausted if the disk is full, or Internal with the script's error
  */
 export async function runScript(
-  { commands }: Pick<LocalCopyDeps, 'commands'>,
+  { commands }: LocalCopyDeps,
   { isInUse, signal }: CopyPass,
   [script, ...args]: readonly [string, ...string[]],
   onOutput?: (chunk: Buffer) => void,
+  input?: string,
 ): Promise<string> {
   // A cancellation reaches the script's children only if they are in their own process group.
   const argv = [...(isInUse ? [] : ['setsid', '--wait']), ...shellCommand(script, ...args)]
   const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput, staysAwake: true }
-  const { code, stdout, stderr } = await commands.run(argv, undefined, TOOL_MS, job)
+  const { code, stdout, stderr } = await commands.run(argv, input, TOOL_MS, job)
   if (code === 0) return stdout
   throw copyError(stderr.trim() || `copying files failed with exit code ${code}`)
 }
