@@ -8,7 +8,12 @@ import type { HostPaths } from '../../runtime/host-paths.ts'
 import type { Barrier } from './barrier.ts'
 import { runBefore, withCommandOutput } from './before-command.ts'
 import { captureVolumes } from './capture/capture.ts'
-import { forEach, type OpenedVolume, type CaptureSource } from './capture/source.ts'
+import {
+  type CaptureDeps,
+  forEach,
+  type OpenedVolume,
+  type CaptureSource,
+} from './capture/source.ts'
 import { requireLocalVolume } from './engine-volumes.ts'
 import { requireCurrentData } from './moved.ts'
 import type { AcquireCache, ResticCaches } from './restic/cache.ts'
@@ -22,8 +27,6 @@ import {
   TORN_TAG,
 } from './restic/snapshots.ts'
 import { hasRecord, RECORD_DIRECTORY } from './seed/record.ts'
-import type { SuspensionDeps } from './suspension.ts'
-import { type TransferDeps } from './transfer.ts'
 
 /**
  * Tag for a backup whose root directory includes the volume's seed record, which lists the files
@@ -31,7 +34,7 @@ import { type TransferDeps } from './transfer.ts'
  */
 export const SEEDED_TAG = 'seeded'
 
-export interface BackupDeps extends TransferDeps, SuspensionDeps {
+export interface BackupDeps extends CaptureDeps {
   readonly hostPaths: HostPaths
   readonly pinDirectory: PinDirectory
   readonly caches: ResticCaches

@@ -99,11 +99,11 @@ async function capture(
   return { ...live, ...final, fallback: { torn: true, nextPauseAtMs } }
 }
 
-/** @param hasReflinks whether the previous or the next backup may read a clone */
+/** @param hasClones whether the previous or the next backup may read a clone */
 async function readLive(
   { clock }: CaptureDeps,
   sources: readonly CaptureSource[],
-  hasReflinks: boolean,
+  hasClones: boolean,
 ): Promise<LiveCapture> {
   const atMs = clock.monotonic()
   const reads = await forEach(sources, async source => {
@@ -111,7 +111,7 @@ async function readLive(
     await data.refresh?.()
     const sinceMs = clock.monotonic()
     const inventory =
-      hasReflinks && cache ? await restic.inventory(cache, data.path, options) : undefined
+      hasClones && cache ? await restic.inventory(cache, data.path, options) : undefined
     await inventory?.take({})
     const reading = await restic.read(data.path, { ...options, inventory })
     return { ...source, reading, firstPassMs: clock.monotonic() - sinceMs }

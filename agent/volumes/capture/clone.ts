@@ -1,14 +1,16 @@
-// On a file system with reflinks, the containers are suspended only while their volumes are cloned.
-// restic reads the clones after the containers have resumed.
+// The containers are suspended only for the last pass of a local copy of their volumes, as for a
+// checkpoint. restic reads these clones after the containers have resumed.
 import { basename, dirname, relative } from 'node:path'
 import { sleep } from '../../../runtime/clock.ts'
 import { decodeUtf8 } from '../../../runtime/decode.ts'
 import { messageOf, StatusError } from '../../../runtime/errors.ts'
 import { LONG_MS, runTool } from '../../tools/run-tool.ts'
-import { LocalCopy, supportsReflinks } from '../local-copy.ts'
+import { CATCH_UP_MS, LocalCopy, supportsReflinks } from '../local-copy.ts'
 import { CLONE_PREFIX, type ResticCache } from '../restic/cache.ts'
+import { diskSpace, type SpaceDeps, whileSpaceLasts } from '../space.ts'
 import { allFinished } from '../suspension.ts'
 import { requireRsync } from '../transfer.ts'
+import { areWorthMaking, type FullCopy, measureFullCopy } from './full-copy.ts'
 import { type CaptureDeps, type FinalPass, forEach, type CaptureSource } from './source.ts'
 
 /** A clone is abandoned if less than this is free, or less than this share of a small disk. */
@@ -34,8 +36,11 @@ export async function withClones<T>(
     source.cache ? new VolumeClone(deps, source, source.cache, full) : [],
   )
   try {
-    const usable = await forEach(clones, clone => clone.open())
-    if (usable.filter(Boolean).length < sources.length) return await work([], signal)
+    const usable = await forEach(clones, clone => clone.open(signal))
+    const copies = clones.flatMap(({ fullCopy }) => fullCopy ?? [])
+    const isWorthwhile = copies.length === 0 || areWorthMaking(copies)
+    if (usable.filter(Boolean).length < sources.length || !isWorthwhile)
+      return await work([], signal)
     return await work(clones, AbortSignal.any([signal, full.signal]))
   } catch (error) {
     throw full.signal.aborted ? full.signal.reason : error
@@ -46,7 +51,9 @@ export async function withClones<T>(
 
 export class VolumeClone {
   readonly volume: string
-  readonly #deps: CaptureDeps
+  /** Set by open() if the file system has no reflinks. */
+  fullCopy: FullCopy | undefined
+  readonly #deps: CaptureDeps & SpaceDeps
   readonly #source: CaptureSource
   readonly #cache: ResticCache
   readonly #full: AbortController
@@ -59,7 +66,7 @@ export class VolumeClone {
   constructor(deps: CaptureDeps, source: CaptureSource, cache: ResticCache, full: AbortController) {
     const { path, isHostPath } = source.data
     this.volume = source.volume
-    this.#deps = deps
+    this.#deps = { ...deps, largeFiles: cache.deps.largeFiles }
     this.#source = source
     this.#cache = cache
     this.#full = full
@@ -68,8 +75,8 @@ export class VolumeClone {
     this.#failureRecord = `${cache.directory}/clone-failed-at`
   }
 
-  /** @returns whether the file system has reflinks, and space for the writes during a backup */
-  async open(): Promise<boolean> {
+  /** @returns whether a clone is possible, and there is space for the writes during a backup */
+  async open(signal: AbortSignal): Promise<boolean> {
     const { clock, fs } = this.#deps
     const { path, original = path } = this.#source.data
     // A host path can contain the daemon's data directory.
@@ -81,10 +88,15 @@ export class VolumeClone {
       await this.#cache.recordClone(this.#directory)
       const { freeBytes, reserveBytes } = await this.#space()
       if (freeBytes < 2 * reserveBytes) return false
-      if (!(await supportsReflinks(this.#deps, original, this.#directory))) return false
-      await requireRsync(this.#deps)
+      if (!(await supportsReflinks(this.#deps, original, this.#directory))) {
+        const size = await measureFullCopy(this.#deps, original, this.#directory, signal)
+        if (!size) return false
+        const disk = await diskSpace(this.#deps, dirname(this.#directory))
+        this.fullCopy = { ...size, spareBytes: disk.freeBytes - disk.reserveBytes - reserveBytes }
+      }
       return true
     } catch (error) {
+      if (signal.aborted) throw error
       this.#warn('cannot clone a volume for its backup', error)
       return false
     }
@@ -96,13 +108,13 @@ export class VolumeClone {
     const path = `${this.#directory}/_data`
     const copy = new LocalCopy(this.#deps, data.path, path)
     try {
-      this.#watchSpace().catch(() => undefined)
+      await requireRsync(this.#deps)
       for (const name of options.siblings ?? []) {
         const argv = ['cp', '-a', '--reflink=auto', `${data.path}/../${name}`, this.#directory]
         await runTool(this.#deps.commands, LONG_MS, argv)
       }
       await data.refresh?.()
-      await copy.update({ isInUse: true, signal })
+      await this.#fill(copy, signal)
       // This flush comes last, because the pause lasts until all later writes are on the disk.
       const inventory = await restic.inventory(this.#cache, data.path, options)
       const run: FinalPass['run'] = async inPause => {
@@ -136,7 +148,21 @@ export class VolumeClone {
     })
   }
 
-  /** The containers need new blocks for everything that they overwrite while the clone exists. */
+  /** A full copy that uses up its disk's reserve fails here, and the backup then does without. */
+  async #fill(copy: LocalCopy, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps
+    const passes = async (signal: AbortSignal): Promise<void> => {
+      const sinceMs = clock.monotonic()
+      await copy.update({ isInUse: true, signal })
+      if (clock.monotonic() - sinceMs > CATCH_UP_MS) await copy.update({ isInUse: true, signal })
+    }
+    const disk = dirname(this.#directory)
+    if (this.fullCopy) await whileSpaceLasts(this.#deps, disk, signal, () => undefined, passes)
+    this.#watchSpace().catch(() => undefined)
+    if (!this.fullCopy) await passes(signal)
+  }
+
+  /** A clone holds space that the containers may need, such as the blocks that they overwrite. */
   async #watchSpace(): Promise<void> {
     for (;;) {
       await sleep(this.#deps.clock, SPACE_CHECK_MS, this.#removed.signal)
@@ -157,9 +183,7 @@ export class VolumeClone {
 
   async #space(): Promise<{ readonly freeBytes: number; readonly reserveBytes: number }> {
     // This creates a missing directory, so it must not be the one that remove() deletes.
-    const { freeBytes, totalBytes } = await this.#cache.deps.largeFiles.space(
-      dirname(this.#directory),
-    )
+    const { freeBytes, totalBytes } = await this.#deps.largeFiles.space(dirname(this.#directory))
     return { freeBytes, reserveBytes: Math.min(RESERVE_BYTES, RESERVE_SHARE * totalBytes) }
   }
 

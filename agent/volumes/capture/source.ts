@@ -5,10 +5,11 @@ import type { LocalEngineVolume } from '../engine-volumes.ts'
 import type { ResticCache } from '../restic/cache.ts'
 import type { ReadOptions, UnverifiedSnapshot } from '../restic/read.ts'
 import type { Restic } from '../restic/restic.ts'
+import type { SpaceDeps } from '../space.ts'
 import { allFinished, type SuspensionDeps } from '../suspension.ts'
 import type { TransferDeps } from '../transfer.ts'
 
-export type CaptureDeps = TransferDeps & SuspensionDeps
+export type CaptureDeps = TransferDeps & SuspensionDeps & Pick<SpaceDeps, 'diskSettings'>
 
 /** A volume whose backup repository has been opened. */
 export interface OpenedVolume {

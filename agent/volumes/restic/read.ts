@@ -32,15 +32,19 @@ const INCOMPLETE = 3
  */
 const TICK_S = 0.05
 
+/** Defines a test that fails in memory, and on a filesystem with one-second resolution. */
+export const HAS_EXACT_TIMES = `has_exact_times() {
+  case "$(stat -f -c %T "$1") $(stat -c %.9Z "$1")" in tmpfs* | ramfs* | *.000000000) false; esac
+}`
 /**
  * Updates the ctime of the files under $1 that have changed since $2, by setting their access time.
  * The -execdir and -h options avoid following any symbolic link that a container creates
- * concurrently. Prints "all" if timestamps are unreliable, which is the case on an in-memory
- * filesystem, on a filesystem with one-second resolution, after the clock was set back, or after an
+ * concurrently. Prints "all" if timestamps are not exact, after the clock was set back, or after an
  * error.
  */
 const MARK_RECENT = String.raw`export PATH=/usr/bin:/bin
-case "$(stat -f -c %T "$1") $(stat -c %.9Z "$1")" in tmpfs* | ramfs* | *.000000000) echo all; exit; esac
+${HAS_EXACT_TIMES}
+has_exact_times "$1" || { echo all; exit; }
 [ "$(date +%s)" -ge "${'$'}{2%.*}" ] || { echo all; exit; }
 find "$1" -ignore_readdir_race -type f -newerct "@$2" -execdir touch -a -c -h {} + 2>&1 |
   grep -qv 'No such file or directory$' && echo all; true`
