@@ -32,6 +32,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   rest: async () => (await import('./rest.ts')).restBenchmark,
   run: async () => (await import('./run.ts')).runBenchmark,
   scheduler: async () => (await import('./scheduler.ts')).schedulerBenchmark,
+  'small-files': async () => (await import('./small-files.ts')).smallFilesBenchmark,
   starts: async () => (await import('./starts.ts')).startsBenchmark,
   store: async () => (await import('./store.ts')).storeBenchmark,
   volume: async () => (await import('./volume.ts')).volumeBenchmark,
