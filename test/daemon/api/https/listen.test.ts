@@ -3,7 +3,9 @@
 // Method: run a real node without an engine, and connect with Node's HTTPS client, which verifies
 // host names.
 import t from 'tap'
+import { once } from 'node:events'
 import { request } from 'node:https'
+import { connect as connectTls } from 'node:tls'
 import { Registry } from 'prom-client'
 import { connect } from '../../../../cli/connection.ts'
 import { certificateRequest } from '../../../../proto/csr.ts'
@@ -105,7 +107,17 @@ t.test('users authenticate to the Docker API with a client certificate', async t
     401,
     'revocation takes effect immediately',
   )
+  // A CLI that is killed sends no GOAWAY.
+  const killed = connectTls({ port, host: 'localhost', ca, ALPNProtocols: ['h2'] })
+  killed.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0')
+  await once(killed, 'data')
+  killed.on('error', () => undefined).end()
+  t.teardown(() => killed.destroy())
   const open = async () => (await resourcesInUse(registry))['https_connections'] ?? 0
   for (let tries = 0; tries < 100 && (await open()) > 0; tries++) await sleep(systemClock, 50)
-  t.equal(await open(), 0, 'a connection that the CLI closes during its handshake is released')
+  t.equal(
+    await open(),
+    0,
+    'a connection that the CLI closes, even during its handshake, is released',
+  )
 })
