@@ -51,6 +51,7 @@ import { getRouteTraffic } from './route/traffic.ts'
 import { rebalance } from './cluster/rebalance.ts'
 import { listRoutes } from './route/list.ts'
 import { runJob } from './service/job.ts'
+import { listServices } from './service/list.ts'
 import { restartService, restartStack, startStack, stopStack } from './stack/lifecycle.ts'
 import { purgeLogs } from './stack/purge-logs.ts'
 import { listRevisions, pinRevision } from './service/revision.ts'
@@ -145,7 +146,7 @@ function workloadHandlers({ call, serialized, read, serialize }: Bindings, share
       ),
     ),
     getService: read(getObject('service')),
-    listServices: read(listObjects('service')),
+    listServices: read(listServices),
     updateService: serialized(updateService),
     listRevisions: read(listRevisions),
     decideRollout: call(decideRollout),

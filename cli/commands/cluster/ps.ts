@@ -1,6 +1,6 @@
 import { Command } from 'commander'
 import { type Task, TaskState } from '../../../proto/index.ts'
-import { STACK_LABEL } from '../../../services/compose/stack.ts'
+import { STACK_LABEL } from '../../../services/project/compose-project.ts'
 import { displayName } from '../../../services/kinds/object-names.ts'
 import { observedState, taskName } from '../../../services/task/task.ts'
 import type { CommandContext } from '../../context.ts'
@@ -22,10 +22,9 @@ export function command(context: CommandContext): Command {
     .action(async (name: string | undefined, flags: ListFlags & { readonly all?: boolean }) => {
       const filters = parseFilters(flags.filter, TASK_FILTERS)
       const { control } = await context.connect()
-      const [{ tasks }, { nodes }, { services }] = await Promise.all([
-        control.listTasks({}),
+      const [{ tasks }, { nodes }] = await Promise.all([
+        control.listTasks({ brief: name === undefined && flags.all !== true }),
         control.listNodes({}),
-        control.listServices({}),
       ])
       const nodeNames = new NodeNameLookup(nodes)
       const shown =
@@ -42,6 +41,7 @@ export function command(context: CommandContext): Command {
                 task.id === name,
             )
       if (name !== undefined && shown.length === 0) {
+        const { services } = await control.listServices({ brief: true })
         const known = [
           ...services.map(service => ({ id: service.id, name: displayName(service) })),
           ...nodes.map(node => ({ id: node.id, name: nodeNames.of(node.id) })),

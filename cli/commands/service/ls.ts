@@ -23,8 +23,8 @@ export async function listServices(
   const filters = parseFilters(flags.filter, SERVICE_FILTERS)
   const { control } = await context.connect()
   const [{ services }, { tasks }, { nodes }] = await Promise.all([
-    control.listServices({}),
-    control.listTasks({}),
+    control.listServices({ brief: true }),
+    control.listTasks({ brief: true }),
     control.listNodes({}),
   ])
   const shown = services.filter(

@@ -1,7 +1,15 @@
 import { make } from '../../../proto/codec.ts'
-import { type Explanation, type Task, TaskState, v1, WaitReason } from '../../../proto/index.ts'
+import {
+  type Explanation,
+  type ListTasksRequest,
+  type Task,
+  TaskState,
+  v1,
+  WaitReason,
+} from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
 import { redact } from '../../../services/kinds/redact.ts'
+import { briefTasks } from '../../../services/status/brief.ts'
 import { crashLoopText } from '../../../services/task/crash.ts'
 import { isDesired, observedState, stateName, taskName } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -27,7 +35,7 @@ export async function getTask(
 /** Lists tasks, optionally filtered by service, by node or by both. */
 export async function listTasks(
   deps: ControlDeps,
-  request: { readonly serviceId: string; readonly nodeId: string },
+  request: ListTasksRequest,
   caller: Caller,
 ): Promise<{ tasks: Task[] }> {
   const tasks = deps.store.view(tx => {
@@ -37,7 +45,7 @@ export async function listTasks(
     if (serviceId === '') return nodeId === '' ? tx.list('task') : tx.tasksOnNode(nodeId)
     return tx.tasksOfService(serviceId).filter(task => nodeId === '' || task.nodeId === nodeId)
   })
-  return { tasks: tasks.map(task => redact('task', task)) }
+  return { tasks: (request.brief ? briefTasks(tasks) : tasks).map(task => redact('task', task)) }
 }
 
 /**
