@@ -1,5 +1,5 @@
-// Loads the CLI's bundle with the bytecode of an earlier run, because compiling takes a third of a
-// short command's time. Node's own compile cache omits functions that are compiled on first use.
+// Loads a bundle with the bytecode of an earlier run, because compiling takes a third of a short
+// command's time. Node's own compile cache omits functions that are compiled on first use.
 import {
   type Stats,
   closeSync,
@@ -9,10 +9,10 @@ import {
   readFileSync,
   statSync,
 } from 'node:fs'
-import { createRequire } from 'node:module'
 import { dirname, isAbsolute, join } from 'node:path'
 import { Script } from 'node:vm'
 import { replaceFileSync } from '../runtime/replace-file.ts'
+import { bundleName } from './frequent.ts'
 import { lazyRequire } from './lazy-require.ts'
 
 export interface LoadedBundle {
@@ -28,8 +28,9 @@ export function userCachePath(env: NodeJS.ProcessEnv, name: string): string | un
   return isAbsolute(dir) ? join(dir, 'skein', name) : undefined
 }
 
-export function codeCachePath(env: NodeJS.ProcessEnv): string | undefined {
-  return userCachePath(env, 'cli-bytecode')
+/** @param command a frequent command, which has a cache of its own */
+export function codeCachePath(env: NodeJS.ProcessEnv, command?: string): string | undefined {
+  return userCachePath(env, command ? `cli-bytecode-${bundleName(command)}` : 'cli-bytecode')
 }
 
 /**
@@ -44,7 +45,7 @@ export function loadBundle(filename: string, cachePath: string | undefined): Loa
   const source = readFileSync(filename).toString('latin1')
   const script = new Script(source, { filename, ...(cachedData && { cachedData }) })
   const bundle = { exports: {} }
-  script.runInThisContext()(bundle, lazyRequire(createRequire(filename)), filename)
+  script.runInThisContext()(bundle, lazyRequire(builtin), filename)
   const isFromCache = script.cachedDataRejected === false
   return {
     exports: bundle.exports,
@@ -53,6 +54,13 @@ export function loadBundle(filename: string, cachePath: string | undefined): Loa
       if (!isFromCache && cachePath !== undefined) writeCache(cachePath, key, script)
     },
   }
+}
+
+/** A bundle contains all other modules. */
+function builtin(name: string): object {
+  const exports = process.getBuiltinModule(name)
+  if (exports === undefined) throw new Error(`${name} is not a built-in module`)
+  return exports
 }
 
 function readCache(path: string, key: Buffer): Buffer | undefined {

@@ -1,6 +1,6 @@
-// Defers the built-in modules that every command imports, mostly through commander and grpc-js,
-// but few commands use. Loading them takes a tenth of a short command's time.
-const DEFERRED = /^(node:)?(child_process|crypto|dns|fs\/promises|stream\/consumers|zlib)$/
+// Defers the built-in modules that every command imports, some through commander, but few commands
+// use. Loading them takes a tenth of a short command's time.
+const DEFERRED = /^(node:)?(child_process|crypto|fs\/promises|http|os|stream\/consumers|zlib)$/
 
 export type Require = (name: string) => object
 
@@ -13,12 +13,9 @@ export function lazyRequire(load: Require): Require {
     const handler: ProxyHandler<object> = {
       get: (_, key) => Reflect.get(actual(), key),
       has: (_, key) => key in actual(),
-      ownKeys: () => Reflect.ownKeys(actual()),
-      getOwnPropertyDescriptor(_, key) {
-        const descriptor = Reflect.getOwnPropertyDescriptor(actual(), key)
-        return descriptor && { ...descriptor, configurable: true }
-      },
     }
-    return new Proxy({}, handler)
+    // For a default or namespace import, esbuild copies a module's own properties immediately, and
+    // keeps its prototype. The exports are therefore inherited.
+    return Object.create(new Proxy({}, handler)) as object
   }
 }

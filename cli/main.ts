@@ -165,7 +165,8 @@ export async function main(): Promise<{
   handleProcessEvents()
   if (process.argv[2] !== ATTEMPT_COMMAND) {
     const exitCode = await run(process.argv.slice(2), deps)
-    return { exitCode, isCacheable }
+    const hasFinished = exitCode === Exit.DONE || exitCode === Exit.PROBLEMS
+    return { exitCode, isCacheable: isCacheable && hasFinished }
   }
   const { runAttempt } = await import('./git-deploy/run.ts')
   const input = JSON.parse(Buffer.from(await readInput()).toString()) as AttemptInput

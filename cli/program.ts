@@ -15,8 +15,8 @@ import { groupedOptionsHelp } from './tree/option-groups.ts'
 import { COMMAND_SECTIONS, TREE } from './tree.ts'
 
 /**
- * Builds the commander program for one invocation. Only the invoked command is loaded; all other
- * commands are stubs that provide a name and a summary for the help.
+ * Builds the commander program for one invocation. If the words name a command, the program has
+ * only that one. Otherwise it has stubs that provide names and summaries for the help.
  * @param words the arguments after the global flags
  * @returns the program, the invoked command, and the arguments to pass to the program
  */
@@ -31,17 +31,21 @@ export async function programFor(
   const program = rootCommand(context)
   let called: Command | undefined
   const along = entriesAlong(TREE, words)
+  const isInvocation = along.some(entry => !('children' in entry))
+  const needed = (entries: readonly CommandEntry[]): readonly CommandEntry[] =>
+    isInvocation ? entries.filter(entry => along.includes(entry)) : entries
   const build = async (entry: CommandEntry): Promise<Command> => {
     if ('children' in entry) {
       const group = groupCommand(entry, context)
-      for (const child of entry.children) group.addCommand(await build(child))
+      for (const child of needed(entry.children)) group.addCommand(await build(child))
       return group
     }
     if (entry !== along.at(-1)) return stub(entry)
     called = await loadCommand(context, entry, pathOf(words).join(' '))
     return called
   }
-  for (const entry of TREE) program.commandsGroup(headingOf(entry)).addCommand(await build(entry))
+  for (const entry of needed(TREE))
+    program.commandsGroup(headingOf(entry)).addCommand(await build(entry))
   program.addCommand(new Command('daemon').summary('run the Skein daemon on this node'))
   return {
     program,

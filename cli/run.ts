@@ -9,7 +9,7 @@ import { sanitizingSink } from './output/sink.ts'
 import { pathOf, programFor, requireKnownCommand } from './program.ts'
 import type { RemoteAccess } from './remote.ts'
 import { Scope } from './scope.ts'
-import { withServiceSuggestion } from './suggest.ts'
+import { serviceNames, withServiceSuggestion } from './suggest.ts'
 
 /** The I/O and other dependencies that the process injects into the CLI. */
 export interface CliDeps
@@ -92,10 +92,7 @@ export async function run(argv: readonly string[], deps: CliDeps): Promise<numbe
     requireKnownCommand(rest)
     const { program, called: command = program, words } = await programFor(context, rest)
     await program.parseAsync([...words], { from: 'user' }).catch(async (error: unknown) => {
-      throw await withServiceSuggestion(error, command, async () => {
-        const { OBJECT_NAMES } = await import('./commands/get.ts')
-        return OBJECT_NAMES.service(await context.connect())
-      })
+      throw await withServiceSuggestion(error, command, () => context.connect().then(serviceNames))
     })
     return Exit.DONE
   } catch (thrown) {

@@ -2,6 +2,8 @@
 import type { Command } from 'commander'
 import { hasCode } from '../runtime/errors.ts'
 import { nearest } from '../services/format/suggest.ts'
+import { nameOf } from '../services/kinds/object-names.ts'
+import type { Api } from './connection.ts'
 import { Failure } from './failure.ts'
 
 const SUGGESTIONS_MAX = 3
@@ -18,6 +20,10 @@ export function didYouMean(reference: string, names: readonly string[]): string 
   const found = whole.length > 0 ? whole : similarNames(name, names).map(each => each + slot)
   const others = found.filter(each => each !== reference).slice(0, SUGGESTIONS_MAX)
   return others.length === 0 ? undefined : `did you mean ${others.join(' or ')}?`
+}
+
+export async function serviceNames({ control }: Api): Promise<readonly string[]> {
+  return (await control.listServices({})).services.map(nameOf)
 }
 
 function similarNames(reference: string, names: readonly string[]): readonly string[] {

@@ -27,35 +27,35 @@ const alias = {
 // A bundle loads in half the time of hundreds of separate files and omits unused code. Dynamic
 // imports remain separate chunks, so an agent does not load the manager.
 // Names are not minified, so that stack traces stay readable.
+const optionsFor = (dir, entries) => ({
+  entryPoints: entries.map(entry => join(root, dir, entry)),
+  outdir: join(root, 'dist', dir),
+  bundle: true,
+  splitting: true,
+  format: 'esm',
+  platform: 'node',
+  target: 'node26',
+  minifyWhitespace: true,
+  minifySyntax: true,
+  legalComments: 'linked',
+  conditions: ['development'],
+  alias,
+  // etcd3 cannot be bundled, because it reads a file from its package directory. Only managers
+  // that store their state in etcd load it.
+  external: ['etcd3'],
+  // Define require() in the bundle, because CommonJS packages use it to load Node's built-in
+  // modules.
+  banner: {
+    js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)",
+  },
+  logLevel: 'warning',
+})
 const bundle = (dir, entries, overrides = {}) =>
-  buildSync({
-    entryPoints: entries.map(entry => join(root, dir, entry)),
-    outdir: join(root, 'dist', dir),
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node26',
-    minifyWhitespace: true,
-    minifySyntax: true,
-    legalComments: 'linked',
-    conditions: ['development'],
-    alias,
-    // etcd3 cannot be bundled, because it reads a file from its package directory. Only managers
-    // that store their state in etcd load it.
-    external: ['etcd3'],
-    // Define require() in the bundle, because CommonJS packages use it to load Node's built-in
-    // modules.
-    banner: {
-      js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)",
-    },
-    logLevel: 'warning',
-    ...overrides,
-  })
+  buildSync({ ...optionsFor(dir, entries), ...overrides })
 
-// The CLI is one CommonJS script, whose bytecode can be cached (see cli/code-cache.ts). Its dynamic
-// imports are still evaluated on demand. ES modules would also load every lazy part of the built-in
-// modules that they import, such as the WebSocket client of node:http.
+// Each bundle of the CLI is one CommonJS script, whose bytecode can be cached (cli/code-cache.ts).
+// Its dynamic imports are still evaluated on demand. ES modules would also load every lazy part of
+// the built-in modules that they import, such as the WebSocket client of node:http.
 const script = entryNames => ({
   entryNames,
   format: 'cjs',
@@ -67,13 +67,8 @@ const script = entryNames => ({
   banner: { js: "'use strict'; const importMetaUrl = require('node:url').pathToFileURL(__filename).href;" },
 })
 bundle('cli', ['launch.ts'], script('main'))
-bundle('cli', ['main.ts'], script('bundle'))
-// Decoding and wrapping the source would otherwise cost every command several copies of it. esbuild
-// leaves characters other than ASCII only in regular expressions.
-const cliBundle = join(root, 'dist', 'cli', 'bundle.js')
-const escaped = char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
-const cliSource = readFileSync(cliBundle, 'utf8').replace(/[\x80-\uffff]/g, escaped)
-writeFileSync(cliBundle, `(function (module, require, __filename) {${cliSource}\n})\n`)
+const { buildCliBundles } = await import('./cli-bundles.ts')
+await buildCliBundles({ ...optionsFor('cli', ['main.ts']), ...script() })
 writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
 bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'])
 bundle('daemon', ['copy-files.ts'], { ...script('copy-files'), outExtension: { '.js': '.cjs' } })

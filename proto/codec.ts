@@ -1,4 +1,3 @@
-import assert from 'node:assert'
 import './numbers.ts'
 import protobuf from 'protobufjs/minimal.js'
 import { ProtoWriter } from './output.ts'
@@ -90,6 +89,7 @@ export function infoOf(type: MessageType): MessageInfo {
 }
 
 function plainOf(type: MessageType): PlainMessage {
-  assert('complete' in type, 'the type is not a message generated from proto/*.proto')
+  // Loading node:assert would slow down every command.
+  if (!('nested' in type)) throw new Error('the type is not generated from proto/*.proto')
   return type as unknown as PlainMessage
 }

@@ -1,5 +1,3 @@
-import assert from 'node:assert'
-
 const FIRST_BYTES = 16 * 1024
 /**
  * If the buffer grows beyond this size, it is released once the current message has been encoded.
@@ -23,7 +21,8 @@ export class ProtoWriter {
    * another message.
    */
   take(write: (output: ProtoWriter) => void): Buffer {
-    assert(this.#at === 0, 'cannot start encoding a message while another message is being encoded')
+    if (this.#at !== 0)
+      throw new Error('cannot start encoding a message while another message is being encoded')
     try {
       write(this)
       const made = Buffer.allocUnsafe(this.#at)

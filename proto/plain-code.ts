@@ -50,15 +50,15 @@ export function plainCode(root: protobuf.Root): string {
   const types = members.filter(each => each instanceof protobuf.Type)
   for (const type of types) assertNotRecursive(type, [])
   const functions = types.map(type => [reader(type), writer(type), completer(type)].join('\n'))
-  const lines = members.map(member => `  ${member.name}: ${valueOf(member)},`)
+  // The parts are also exported, so that a bundle can contain only some (deploy/cli-bundles.ts).
+  const exports = members.map(member => `export const ${member.name} = ${valueOf(member)}`)
   const services = members.filter(each => each instanceof protobuf.Service)
   return `${HEAD}
 ${functions.join('\n')}
-export const skein = { v1: {
-${lines.join('\n')}
-} }
+${exports.join('\n')}
+export const skein = { v1: { ${members.map(({ name }) => name).join(', ')} } }
 export const READ_METHODS = new Set(${JSON.stringify(services.flatMap(readMethods), undefined, 2)})
-export const ENUM_FIELDS = new Map(${JSON.stringify(types.flatMap(enumFields))})
+export const ENUM_FIELDS = /* @__PURE__ */ new Map(${JSON.stringify(types.flatMap(enumFields))})
 `
 }
 
@@ -133,7 +133,7 @@ function assertNotRecursive(type: protobuf.Type, within: readonly protobuf.Type[
 
 function reader(type: protobuf.Type): string {
   const always = type.fieldsArray.filter(isAlwaysPresent)
-  return `function read${type.name}(r, end, into) {
+  return `export function read${type.name}(r, end, into) {
   const o = into ?? { ${always.map(field => `${field.name}: ${defaultOf(field)}`).join(', ')} }
   while (r.pos < end) {
     const tag = r.uint32()
@@ -193,7 +193,7 @@ function writer(type: protobuf.Type): string {
       field.resolvedType instanceof protobuf.Type || !isAlwaysPresent(field) ? `${at} != null` : at
     return `  if (${field.type === 'bytes' ? `${at}?.length` : isSent}) ${writeStatement(field, at)}`
   })
-  return `function write${type.name}(o, w) {\n${lines.join('\n')}\n}`
+  return `export function write${type.name}(o, w) {\n${lines.join('\n')}\n}`
 }
 
 function writeStatement(field: protobuf.Field, value: string, id = field.id): string {

@@ -7,11 +7,11 @@ import type { Api } from '../connection.ts'
 import { Failure, unlessMissing } from '../failure.ts'
 import { find } from '../model/lookup.ts'
 import { named } from '../spec/references.ts'
-import { didYouMean } from '../suggest.ts'
+import { didYouMean, serviceNames } from '../suggest.ts'
 
 /** Functions that list the names of all objects, by object kind. */
 export const OBJECT_NAMES = {
-  service: async ({ control }: Api) => (await control.listServices({})).services.map(nameOf),
+  service: serviceNames,
   node: async ({ control }: Api) => (await control.listNodes({})).nodes.map(nodeName),
   stack: async ({ control }: Api) =>
     (await control.listStacks({})).stacks.flatMap(({ stack }) => (stack ? [nameOf(stack)] : [])),

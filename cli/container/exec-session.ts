@@ -66,7 +66,8 @@ export async function relayStreams(
   socket: Duplex,
   { interactive, tty, path }: ExecSessionOptions & { readonly path: string },
 ): Promise<RelayEnd> {
-  const { stdin, stdout, stderr } = context.stdio
+  // Standard input is set up on first access, which takes a few milliseconds.
+  const { stdio } = context
   const stopResizing = tty ? followSize(context, client, path) : undefined
   let [lastKeys, hasEndFrame] = ['', false]
   const noteKeys = (chunk: Buffer): void => {
@@ -75,9 +76,9 @@ export async function relayStreams(
   try {
     if (interactive && tty) await enterRawMode(context)
     if (interactive) relayInput(context, socket)
-    if (interactive && tty) stdin.on('data', noteKeys)
+    if (interactive && tty) stdio.stdin.on('data', noteKeys)
     for await (const frame of splitFrames(socket, tty, 'daemon')) {
-      const output = frame.stderr ? stderr : stdout
+      const output = frame.stderr ? stdio.stderr : stdio.stdout
       hasEndFrame = frame.data.length === 0
       if (!output.write(frame.data)) await once(output, 'drain', { signal: context.interrupt })
     }
@@ -87,7 +88,7 @@ export async function relayStreams(
   } finally {
     stopResizing?.()
     socket.destroy()
-    if (interactive && tty) stdin.off('data', noteKeys).setRawMode?.(false)
+    if (interactive && tty) stdio.stdin.off('data', noteKeys).setRawMode?.(false)
   }
   return { hasDetached: lastKeys.includes(DETACH_KEYS), hasEndFrame }
 }

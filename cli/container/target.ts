@@ -4,12 +4,11 @@ import { ignoreCodes } from '../../runtime/errors.ts'
 import { nameOf } from '../../services/kinds/object-names.ts'
 import { containerIdOf, hasStartedContainer, preferredTask } from '../../services/task/target.ts'
 import { isStandalone, taskName } from '../../services/task/task.ts'
-import { OBJECT_NAMES } from '../commands/get.ts'
 import type { Api } from '../connection.ts'
 import { Failure, usage } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { ContainerClient } from './client.ts'
-import { didYouMean } from '../suggest.ts'
+import { didYouMean, serviceNames } from '../suggest.ts'
 import { requireUnambiguousService } from './service-name.ts'
 
 export const TARGET_HELP = 'service (web), slot (db.1), or the name or ID of a task or container'
@@ -63,7 +62,7 @@ export async function findTarget(
     return select(nodes, await tasksOf(service.id), nameOf(service), state)
   if (service)
     throw new Failure(`no such slot: ${reference}`, { next: [`skein ps ${nameOf(service)}`] })
-  const suggestion = didYouMean(reference, await OBJECT_NAMES.service(api))
+  const suggestion = didYouMean(reference, await serviceNames(api))
   throw new Failure(`no such service, task or container: ${reference}`, {
     next: [suggestion ?? 'skein ps'],
   })

@@ -143,7 +143,7 @@ function rowsOf([skein, swarm, nomad]: Contenders): readonly Row[] {
     ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
     ...compared('memory (PSS)', 'memory', 'MiB', costVsPeer(1.45, MARGIN.steady)),
     ...compared('programs started per minute', 'programs', 'times', atMost(12)),
-    ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(3, 1)),
+    ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(1.29, MARGIN.inTurns)),
   ]
 }
 

@@ -12,6 +12,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   api: async () => (await import('./api.ts')).apiBenchmark,
   backup: async () => (await import('./backup.ts')).backupBenchmark,
   'build-inputs': async () => (await import('./build-inputs.ts')).buildInputsBenchmark,
+  commands: async () => (await import('./commands.ts')).commandsBenchmark,
   console: async () => (await import('./console.ts')).consoleBenchmark,
   encryption: async () => (await import('./encryption.ts')).encryptionBenchmark,
   endpoints: async () => (await import('./endpoints.ts')).endpointsBenchmark,

@@ -134,6 +134,7 @@ export class FakeDaemon {
     return {
       getCluster: this.#answer('getCluster', () => ({ cluster: null })),
       listNodes: this.#answer('listNodes', () => ({ nodes: this.nodes, self: 'n1' })),
+      listProblems: this.#answer('listProblems', () => ({})),
       listServices: this.#answer('listServices', () => {
         if (this.unavailable-- > 0) throw new StatusError('Unavailable', 'no leader')
         return { services: [...this.services.values()] }
