@@ -25,6 +25,8 @@ import { atMost, rateVsPeer } from './targets.ts'
 
 const SERVICES = 10
 const ROUTES_PER_SERVICE = 100
+/** The least number of requests per CPU-second, as a multiple of Traefik's. */
+const RATIOS: Record<keyof typeof PROTOCOLS, number> = { 'HTTP/1.1': 2.3, 'HTTP/2': 3.6 }
 const CHANGES_PER_ROUND = 10
 /** The pause before each change, in which the systems finish the previous one. */
 const SETTLE_MS = 1_000
@@ -100,20 +102,20 @@ async function throughput(
     peer: { port: TRAEFIK_PORT, pid: traefik.pids.get(host) ?? 0 },
   }
   const rows: Row[] = []
-  for (const [protocol, flags] of Object.entries(PROTOCOLS)) {
+  for (const protocol of ['HTTP/1.1', 'HTTP/2'] as const) {
     const measured = { skein: [] as number[], peer: [] as number[] }
     // The first round is a warm-up.
     for (let round = 0; round <= rounds; round++)
       for (const side of ['skein', 'peer'] as const) {
         const { port, pid } = proxies[side]
         const before = cpuSeconds(pid)
-        await sendRequests(cluster.lab, `${host.address}:${port}`, flags)
+        await sendRequests(cluster.lab, `${host.address}:${port}`, PROTOCOLS[protocol])
         const rate = REQUESTS / (cpuSeconds(pid) - before)
         log(`${protocol}, round ${round}, ${side}: ${rate.toFixed(0)} requests per CPU-second`)
         if (round > 0) measured[side].push(rate)
       }
     const what = `${protocol} requests per CPU-second of the proxy`
-    rows.push({ what, unit: '/s', ...measured, target: rateVsPeer(2, 1) })
+    rows.push({ what, unit: '/s', ...measured, target: rateVsPeer(RATIOS[protocol], 1) })
   }
   return rows
 }

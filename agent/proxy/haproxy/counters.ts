@@ -1,10 +1,12 @@
 // Accumulates request counters by route and task. HAProxy's own counters belong to backends and
-// servers, and are lost when it reloads or deletes a server.
+// servers, and are lost when it reloads or deletes a server. The rows of a backend and of its twin
+// are tracked separately, because their servers can be deleted at different times.
 import type { RequestCounters, RouteCounters, TaskCounters } from '../../../proto/index.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { sumCounters } from '../../../services/routes/counters.ts'
 import { SurgeTracker } from './error-surge.ts'
-import { type ServerOutcomes, serverOutcomes } from './outcomes.ts'
+import { addOutcomes, type ServerOutcomes, serverOutcomes } from './outcomes.ts'
+import { pairOf, plannedName } from './plan/pairs.ts'
 import { BACKEND_ROW, COUNTS, type HaproxyStatRow, type ProxyCounts } from './socket/stats.ts'
 import type { HaproxyBackend, HaproxyPlan } from './types.ts'
 
@@ -34,7 +36,7 @@ interface RouteTotals {
 export class RouteLedger {
   readonly #clock: Clock
   readonly #routes = new Map<string, RouteTotals>()
-  /** The latest rows of the current worker, by backend and server. */
+  /** The latest rows of the current worker, by HAProxy's names of the backend and server. */
   readonly #rows = new Map<string, Map<string, HaproxyStatRow>>()
   /** The latest responses, by the totals that they were added to. */
   readonly #latest = new WeakMap<ProxyCounts, Streaks>()
@@ -79,12 +81,12 @@ export class RouteLedger {
     const atMs = this.#clock.monotonic()
     const outcomes = serverOutcomes(rows, row => this.#previousOf(row))
     this.#recordSurges(outcomes, atMs)
-    for (const { row, successes, failures, uncounted } of outcomes) {
-      const totals = this.#totalsOf(row)
+    for (const [totals, own] of Map.groupBy(outcomes, ({ row }) => this.#totalsOf(row))) {
       if (!totals) continue
+      const { row, successes, failures, uncounted } = own.reduce(addOutcomes)
       totals.requests += uncounted
       totals.status_5xx += uncounted
-      if (row.server === BACKEND_ROW && !this.#hadTasks(row.backend)) continue
+      if (row.server === BACKEND_ROW && !this.#hadTasks(plannedName(row.backend))) continue
       if (successes + failures === 0) continue
       const { failureStreak = 0, successStreak = 0 } = this.#latest.get(totals) ?? {}
       this.#latest.set(totals, {
@@ -111,8 +113,10 @@ export class RouteLedger {
     this.#waiting = waiting
   }
 
+  /** @param backend the name in HAProxy */
   serverDeleted(backend: string, server: string): void {
     this.#rows.get(backend)?.delete(server)
+    if (this.#rowsOf(plannedName(backend), server).length > 0) return
     const route = this.#routeOf(backend)
     const taskId = route?.servers.get(server)
     if (!route || taskId === undefined) return
@@ -127,7 +131,8 @@ export class RouteLedger {
     for (const { backend, servers } of this.#routes.values())
       for (const server of servers.keys()) {
         const isPlanned = this.#backends.get(backend)?.servers.has(server)
-        if (!isPlanned && !exists(backend, server)) this.serverDeleted(backend, server)
+        if (isPlanned || pairOf(backend).some(name => exists(name, server))) continue
+        for (const name of pairOf(backend)) this.serverDeleted(name, server)
       }
   }
 
@@ -145,18 +150,16 @@ export class RouteLedger {
     if (!route) return undefined
     this.#expire(route)
     const nowMs = this.#clock.monotonic()
-    const rows = this.#rows.get(route.backend)
     const byTask = new Map([...route.tasks.keys()].map(id => [id, [] as HaproxyStatRow[]]))
-    for (const [server, taskId] of route.servers) {
-      const row = rows?.get(server)
-      if (row) byTask.get(taskId)?.push(row)
-    }
+    for (const [server, taskId] of route.servers)
+      byTask.get(taskId)?.push(...this.#rowsOf(route.backend, server))
     // A backend's response times cannot be reset, and may include those of its previous route.
     const total = summarize(route.counts, [...byTask.values()].flat())
     // The backend may have had another route in an old worker, but then also other servers.
     const inFlight = oldRows
-      .filter(({ backend, server }) => backend === route.backend && route.servers.has(server))
-      .reduce((sum, row) => sum + row.inFlight, rows?.get(BACKEND_ROW)?.inFlight ?? 0)
+      .filter(row => plannedName(row.backend) === route.backend && route.servers.has(row.server))
+      .concat(this.#rowsOf(route.backend, BACKEND_ROW))
+      .reduce((sum, row) => sum + row.inFlight, 0)
     return {
       routeId,
       total: { ...total, inFlight: inFlight + (this.#waiting.get(route.backend) ?? 0) },
@@ -176,10 +179,9 @@ export class RouteLedger {
     const active = outcomes.filter(
       ({ row, successes, failures }) => row.server !== BACKEND_ROW && successes + failures > 0,
     )
-    for (const [backend, own] of Map.groupBy(active, ({ row }) => row.backend)) {
-      const errors = own.reduce((sum, { failures }) => sum + failures, 0)
-      const total = own.reduce((sum, { successes }) => sum + successes, errors)
-      this.#routeOf(backend)?.surge.record({ total, errors }, atMs)
+    for (const [backend, own] of Map.groupBy(active, ({ row }) => plannedName(row.backend))) {
+      const { successes, failures } = own.reduce(addOutcomes)
+      this.#routeOf(backend)?.surge.record({ total: successes + failures, errors: failures }, atMs)
     }
   }
 
@@ -188,6 +190,11 @@ export class RouteLedger {
     const hadTasks = this.#served.has(backend)
     if (hasReadyServer(this.#backends.get(backend))) this.#served.add(backend)
     return hadTasks
+  }
+
+  /** Returns a server's latest rows in a planned backend and in its twin. */
+  #rowsOf(backend: string, server: string): readonly HaproxyStatRow[] {
+    return pairOf(backend).flatMap(name => this.#rows.get(name)?.get(server) ?? [])
   }
 
   /** Returns undefined if the counters are new or have been reset. */
@@ -226,7 +233,7 @@ export class RouteLedger {
   }
 
   #routeOf(backend: string): RouteTotals | undefined {
-    return this.#routes.get(this.#backends.get(backend)?.routeId ?? '')
+    return this.#routes.get(this.#backends.get(plannedName(backend))?.routeId ?? '')
   }
 
   #totalsOf({ backend, server }: HaproxyStatRow): ProxyCounts | undefined {

@@ -26,6 +26,16 @@ export function serverOutcomes(
   )
 }
 
+/** The sum keeps the first row. */
+export function addOutcomes(a: ServerOutcomes, b: ServerOutcomes): ServerOutcomes {
+  return {
+    row: a.row,
+    successes: a.successes + b.successes,
+    failures: a.failures + b.failures,
+    uncounted: a.uncounted + b.uncounted,
+  }
+}
+
 /**
  * A server's row counts only the task's own responses, so this looks for attempts that are not
  * accounted for. Those include retries. The backend's row counts each request once, with a status

@@ -43,7 +43,8 @@ export interface HaproxyPlan {
   readonly maps: ReadonlyMap<string, HaproxyMap>
   /**
    * The backends of routes, and the spare ones in the order in which they will be used. The set of
-   * names changes only together with `config`, which also has internal backends with fixed servers.
+   * names changes only together with `config`, which also has internal backends with fixed servers,
+   * and a twin of each of these (see plan/pairs.ts).
    */
   readonly backends: ReadonlyMap<string, HaproxyBackend>
   /** By file name, relative to the proxy's directory. A host name keeps its file name. */

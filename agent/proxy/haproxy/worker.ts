@@ -7,6 +7,7 @@ import { type CertificateOutcome, certificateRemovals, loadCertificates } from '
 import type { RouteLedger } from './counters.ts'
 import type { HaproxyDirectory } from './directory.ts'
 import { withoutReload } from './layout.ts'
+import { declaredBackends, pairOf } from './plan/pairs.ts'
 import { idOf, RetiredServers } from './retired.ts'
 import { deleteServer } from './socket/commands.ts'
 import { HaproxyConnection, type HaproxyConnectionDeps } from './socket/connection.ts'
@@ -63,7 +64,7 @@ export class HaproxyWorker {
     const applied = await this.#connect(connection =>
       this.#change(connection, from, plan, isRepair),
     )
-    this.#contents = applied
+    this.#contents = { ...applied, backends: declaredBackends(applied) }
     this.#last = { wanted, applied }
     return applied
   }
@@ -103,11 +104,12 @@ export class HaproxyWorker {
     })
   }
 
-  /** Updates the ledger for the given backends, or for all backends by default. */
+  /** Updates the ledger for at least the given planned backends, or for all by default. */
   async recordCounters(backends?: readonly string[]): Promise<void> {
     const { ledger } = this.#deps
+    const names = backends && this.#contents && namesIn(this.#contents, backends)
     await this.#connect(async connection => {
-      ledger.record(await readStats(connection, backends))
+      ledger.record(await readStats(connection, names))
       ledger.recordWaiting(await readWaiting(connection))
     })
   }
@@ -124,7 +126,8 @@ export class HaproxyWorker {
     isRepair: boolean,
   ): Promise<HaproxyPlan> {
     const { directory, ledger, log } = this.#deps
-    const { batches, retired } = diffContents(directory.path, from, plan, this.#retired.ids)
+    const to = { maps: plan.maps, backends: declaredBackends(plan) }
+    const { batches, retired } = diffContents(directory.path, from, to, this.#retired.ids)
     if (isRepair && batches.length > 0)
       log.warn('repairing HAProxy, which differs from the plan', {
         commands: batches.flat().length,
@@ -133,7 +136,7 @@ export class HaproxyWorker {
     const before = { loaded: from.certificates, rejected: this.#rejected }
     const outcome = await loadCertificates(connection, directory.path, before, plan.certificates)
     this.#rejected = outcome.rejected
-    ledger.record(await readStats(connection, ledger.reassigned(plan.backends)))
+    ledger.record(await readStats(connection, namesIn(from, ledger.reassigned(plan.backends))))
     ledger.assign(plan.backends)
     for (const batch of batches) await connection.run(batch)
     this.#retired.replace(retired)
@@ -146,7 +149,7 @@ export class HaproxyWorker {
     await directory.scan()
     const contents = await this.#connect(async connection => ({
       maps: await readMaps(connection, directory.path, loaded.maps),
-      backends: await readBackends(connection, loaded.backends),
+      backends: await readBackends(connection, declaredBackends(loaded)),
       certificates: await readCertificates(connection, directory),
     }))
     this.#readBackMs = clock.monotonic() + READ_BACK_MS
@@ -166,4 +169,9 @@ export class HaproxyWorker {
       throw new StatusError('Aborted', 'HAProxy was restarted or reloaded during a change')
     })
   }
+}
+
+/** Returns the names that planned backends have in a worker. */
+function namesIn({ backends }: HaproxyContents, planned: readonly string[]): readonly string[] {
+  return planned.flatMap(pairOf).filter(name => backends.has(name))
 }

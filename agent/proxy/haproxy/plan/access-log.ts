@@ -5,6 +5,7 @@ import { type LoggedRequest, SLOW_REQUEST_MS } from '../../../../services/routes
 import type { AccessLogMode } from '../../../../services/routes/settings.ts'
 import type { RequestOrigin } from '../../request-log.ts'
 import { hexOf, ORIGINS_MAP } from './names.ts'
+import { PLANNED_NAME } from './pairs.ts'
 
 export const RING_NAME = 'requests'
 /** Holds about 20,000 requests while the agent is not reading. */
@@ -102,7 +103,7 @@ export interface AccessLogRules {
 }
 
 export function accessLogRules(mode: AccessLogMode, dir: string): AccessLogRules {
-  const origin = `be_name,map(${dir}/${ORIGINS_MAP})`
+  const origin = `${PLANNED_NAME},map(${dir}/${ORIGINS_MAP})`
   if (mode === 'off') return { frontend: '', backend: '', omit: () => '', success: () => '' }
   const onlyErrors = (rule: string): string => (mode === 'errors' ? `  ${rule}\n` : '')
   return {

@@ -5,6 +5,7 @@ import type { AccessLogRules } from './access-log.ts'
 import { HOST } from './frontend-rules.ts'
 import { LAST_RESORTS_MAP } from './names.ts'
 import { pageReply } from './pages.ts'
+import { PLANNED_NAME } from './pairs.ts'
 
 /** `use-server` is not allowed in a defaults section, so every backend repeats this rule. */
 export const STICKY_RULE = 'use-server %[var(txn.server)] if { var(txn.server) -m found }'
@@ -47,7 +48,7 @@ ${log.success(`is_plain { ${field(2)} -m str upgrade }`)}  ${redirect} https://%
   http-request return ${pageReply(dir, 'closed')} if has_policy !{ var(txn.verdict) -m str pass }
 ${log.success('is_redirect')}  ${redirect} "%[var(txn.scheme)]://%[${field(5)}]%[req.fhdr(host),regsub('^[^:]*',)]%[pathq]" if is_redirect
 
-  http-request set-var(txn.server) be_name,map(${dir}/${LAST_RESORTS_MAP}) if has_no_server
+  http-request set-var(txn.server) ${PLANNED_NAME},map(${dir}/${LAST_RESORTS_MAP}) if has_no_server
 
   http-response lua.set_response_headers if { var(txn.has_response_headers) -m found }
   http-response set-var(res.server) srv_name if { var(txn.cookie) -m found }

@@ -6,6 +6,8 @@ import { equal } from '../../../../runtime/equal.ts'
 
 /** The number of backends is a multiple of this. */
 const GROWTH_STEP = 128
+/** A reload makes room for this many times the routes. Spare backends use memory too. */
+const GROWTH_FACTOR = 1.25
 const SPARE: HaproxyBackend = { routeId: '', servers: new Map() }
 
 /**
@@ -38,7 +40,8 @@ export function assignBackends(
   }
   const added = [...wanted.values()].filter(({ routeId }) => !assigned.has(routeId))
   if (previous.size === 0 || added.length > spare.length) {
-    const needed = Math.max(2 * wanted.size + freed.length, previous.size) + GROWTH_STEP / 2
+    const planned = GROWTH_FACTOR * wanted.size + freed.length
+    const needed = Math.max(planned, previous.size) + GROWTH_STEP / 2
     const total = Math.ceil(needed / GROWTH_STEP) * GROWTH_STEP
     for (let index = previous.size; index < total; index++) spare.push(backendName(index))
   }

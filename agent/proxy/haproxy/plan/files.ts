@@ -3,6 +3,7 @@ import { memoized } from '../../../../runtime/collections.ts'
 import { CERTIFICATE_LIST_FILE, CONFIG_FILE, type HaproxyMap, type HaproxyPlan } from '../types.ts'
 import { fallbackOf } from './certificates.ts'
 import { directoryOf } from './config.ts'
+import { plannedName } from './pairs.ts'
 
 const mapText = memoized(({ kind, entries }: HaproxyMap) =>
   [...entries].map(([key, value]) => (kind === 'acl' ? `${key}\n` : `${key} ${value}\n`)).join(''),
@@ -24,7 +25,7 @@ export function filesOf(plan: HaproxyPlan): ReadonlyMap<string, string> {
 
 function configWithServers({ config, backends }: HaproxyPlan): string {
   return config.replaceAll(/^backend (\S+).*\n/gm, (heading, backend: string) => {
-    const lines = [...(backends.get(backend)?.servers ?? [])].map(
+    const lines = [...(backends.get(plannedName(backend))?.servers ?? [])].map(
       ([name, { address, port, options, isReady }]) =>
         `  server ${name} ${address}:${port} ${options}${isReady ? '' : ' disabled'}\n`,
     )

@@ -11,7 +11,9 @@ import {
   WAITING_TABLE,
 } from './names.ts'
 import { pageReply } from './pages.ts'
+import { TWIN_SUFFIX } from './pairs.ts'
 import { COMPARED_PATH_BYTES } from './route-keys.ts'
+import { IS_SAFE } from './unanswered.ts'
 
 const CHALLENGE_PATH = '/.well-known/acme-challenge/'
 /** The longest chain of trusted proxies through which the client's address is traced. */
@@ -19,6 +21,8 @@ const MAX_TRUSTED_HOPS = 4
 /** Escapes of characters that never need one, and of "/". Applications disagree on their meaning. */
 const NEEDLESS_ESCAPE = '%(2[d-f]|3[0-9]|[46][1-9a-f]|5[0-9af]|7[0-9a])'
 const ENCODE_PATH = `bytes(0,${COMPARED_PATH_BYTES}),hex`
+/** The backend of the request's route, or its twin (see pairs.ts). */
+const BACKEND = 'var(txn.route),field(1,:),concat(,txn.twin_suffix)'
 /** The request's host name, without a port or a trailing dot. */
 export const HOST = 'req.fhdr(host),field(1,:),rtrim(.),lower'
 
@@ -37,7 +41,8 @@ ${first}${log.frontend}  # A replaced worker leaves the request unchanged for it
 ${directHeaders(dir)}
 ${exactHostSelection(dir)}
   acl has_no_policy var(txn.route) -m end :-:-
-  acl has_server var(txn.route),field(1,:),nbsrv gt 0
+  http-request set-var(txn.twin_suffix) str(${TWIN_SUFFIX}) unless ${IS_SAFE}
+  acl has_server ${BACKEND},nbsrv gt 0
   # Most requests need no further rules, and each rule that is evaluated costs time.
   http-request allow if !is_proxied !is_unusual has_no_policy has_server
 ${ownResponses(dir, log)}
@@ -51,7 +56,7 @@ ${remainingSelection(dir)}
   http-request lua.admit
   http-request track-sc1 var(req.backend),concat(${ADMITTED_SUFFIX}) table ${WAITING_TABLE}
   use_backend %[var(txn.handover)] if { var(txn.handover) -m found }
-  use_backend %[var(txn.route),field(1,:)]
+  use_backend %[${BACKEND}]
 `
 }
 

@@ -24,6 +24,7 @@ export interface LoadedBackend extends Omit<HaproxyBackend, 'servers'> {
 
 /** What a running HAProxy contains: either the last applied plan, or what was read back. */
 export interface HaproxyContents extends Pick<HaproxyPlan, 'maps' | 'certificates'> {
+  /** By their names in HAProxy, so each twin has an entry of its own. */
   readonly backends: ReadonlyMap<string, LoadedBackend>
 }
 

@@ -6,7 +6,7 @@ import type { HaproxyConnection } from './connection.ts'
 /** The name of the row with a backend's totals. */
 export const BACKEND_ROW = 'BACKEND'
 /** For more backends than this, it is cheaper to list all of them. */
-const MAX_SINGLE_QUERIES = 50
+const MAX_SINGLE_QUERIES = 100
 
 export const COUNTS = [
   'requests',
@@ -20,6 +20,7 @@ export const COUNTS = [
 export type ProxyCounts = Record<(typeof COUNTS)[number], number>
 
 export interface HaproxyStatRow {
+  /** The name in HAProxy, which may be that of a twin (see ../plan/pairs.ts). */
   readonly backend: string
   /** A server's name, or BACKEND_ROW. */
   readonly server: string

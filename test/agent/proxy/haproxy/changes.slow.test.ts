@@ -77,7 +77,7 @@ for (const version of HAPROXY_VERSIONS) {
       const pid = await proxy.workerPid()
       for (const state of randomStates(seed, 15)) await proxy.apply(state)
       const config = readFileSync(join(proxy.dir, 'haproxy.cfg'), 'utf8')
-      await proxy.untilServers(config.match(/ 127\.0\.0\.1:/g)?.length ?? 0)
+      await proxy.untilServers((config.match(/ 127\.0\.0\.1:/g)?.length ?? 0) / 2)
       t.equal(await proxy.workerPid(), pid, 'no reload')
       await proxy.proxy.stop()
       const changed = await contentsOf(proxy)

@@ -38,6 +38,29 @@ t.test("a route starts at 0 in another route's backend, and survives a reset", a
   })
 })
 
+t.test("a backend's twin counts for the same route and tasks", async t => {
+  const ledger = new RouteLedger(new SimClock())
+  const twinRows = (...lines: string[]): readonly HaproxyStatRow[] =>
+    rows(...lines).map(row => ({ ...row, backend: 'b.unsafe' }))
+  ledger.assign(backends('r', 'old'))
+  ledger.record([...rows('BACKEND,1,6,5', 'old,1,6,5'), ...twinRows('BACKEND,2,4,0', 'old,2,4,0')])
+  t.has(ledger.countersOf('r', twinRows('old,4,4,0')), {
+    total: { requests: 7, status_5xx: 2, inFlight: 7 },
+    tasks: [{ counters: { requests: 7, inFlight: 3 }, failureStreak: 0, successStreak: 0 }],
+  })
+
+  ledger.assign(backends('r'))
+  ledger.record(rows('BACKEND,0,6,6', 'old,0,6,6'))
+  ledger.serverDeleted('b', 'old')
+  ledger.retainServers(backend => backend === 'b.unsafe')
+  ledger.record([...rows('BACKEND,0,6,6'), ...twinRows('BACKEND,0,4,2', 'old,0,4,2')])
+  t.has(
+    ledger.countersOf('r'),
+    { total: { requests: 10 }, tasks: [{ counters: { requests: 10, inFlight: 0 } }] },
+    'a server is counted until it has left both backends',
+  )
+})
+
 t.test('departed tasks are limited in number and age', async t => {
   const clock = new SimClock()
   const ledger = new RouteLedger(clock)

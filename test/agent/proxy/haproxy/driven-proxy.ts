@@ -187,12 +187,12 @@ export class DrivenProxy {
     return this.until(what, holds, () => this.clock.skip(0))
   }
 
-  /** Waits until HAProxy has deleted all but `count` servers. */
+  /** Waits until HAProxy has deleted all but `count` servers, from both backends of each pair. */
   untilServers(count: number): Promise<void> {
     this.clock.skip(DELETE_AFTER_MS)
     return this.afterChecks(`${count} servers`, async () => {
       const servers = (await this.command('show servers state')).match(/ 127\.0\.0\.1 /g) ?? []
-      return servers.length === count
+      return servers.length === 2 * count
     })
   }
 

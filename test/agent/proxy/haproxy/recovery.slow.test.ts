@@ -4,6 +4,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { pairOf } from '../../../../agent/proxy/haproxy/plan/pairs.ts'
 import { RESPONSE_TIMEOUT_MS } from '../../../../agent/proxy/haproxy/socket/connection.ts'
 import { READ_BACK_MS } from '../../../../agent/proxy/haproxy/worker.ts'
 import { EndpointState } from '../../../../proto/index.ts'
@@ -89,9 +90,12 @@ for (const version of HAPROXY_VERSIONS) {
     const other = await certificateEntry('web.test')
     for (const damage of [
       `clear map ${map}`,
-      `set server route0/${server} addr 127.0.0.1 port 1`,
-      `set server route0/${server} state drain`,
+      ...pairOf('route0').flatMap(backend => [
+        `set server ${backend}/${server} addr 127.0.0.1 port 1`,
+        `set server ${backend}/${server} state drain`,
+      ]),
       'add server route0/stray 127.0.0.1:1; set server route0/stray state ready',
+      'add server route0.unsafe/odd 127.0.0.1:1; set server route0.unsafe/odd state ready',
       `set ssl cert ${pem} <<\n${other.pem}`,
       `commit ssl cert ${pem}`,
     ])
@@ -102,7 +106,8 @@ for (const version of HAPROXY_VERSIONS) {
     proxy.clock.skip(READ_BACK_MS)
     await proxy.afterChecks('the repair', () => existsSync(map))
     await proxy.untilServers(1)
-    t.equal(await post(proxy, 'web.test'), '200 one')
+    for (const method of ['GET', 'POST'])
+      t.equal(await post(proxy, 'web.test', { method }), '200 one', method)
     t.equal(await servedFingerprint(proxy, 'web.test'), CERTIFICATE.fingerprint)
     t.equal(await proxy.workerPid(), pid, 'no reload')
     t.match(proxy.warnings(), [/^repairing HAProxy/])

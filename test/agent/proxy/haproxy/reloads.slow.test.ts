@@ -112,7 +112,7 @@ for (const version of HAPROXY_VERSIONS) {
     t.strictSame(await counted(WEB.id, 5), ['total 5 3', 'bad 4 3', 'good 1 0'])
     await post(proxy, 'web.test')
     await proxy.until('HAProxy to count the request', async () =>
-      /^route0,BACKEND,0,0,0,/m.test(await proxy.command('show stat route0 2 -1')),
+      /^route0.unsafe,BACKEND,0,0,0,/m.test(await proxy.command('show stat route0.unsafe 2 -1')),
     )
     proxy.binaryStamp = 'upgraded'
     await proxy.apply({ ...SITE, endpoints: [good.endpoint] })

@@ -42,6 +42,8 @@ export async function startTask(t: Test, ownerId: string, name: string): Promise
 }
 
 export interface RequestParts {
+  /** Replaces POST, to reach the backend for safe methods. */
+  readonly method?: string
   readonly path?: string
   readonly port?: number
   /** An https.Agent selects HTTPS. By default, a new plain connection is used. */
@@ -52,7 +54,8 @@ export interface RequestParts {
 export function post(proxy: DrivenProxy, host: string, parts: RequestParts = {}): Promise<string> {
   const isSecure = parts.agent instanceof https.Agent
   const { path = '/', port = isSecure ? PORTS.httpsPort : PORTS.httpPort, agent = false } = parts
-  const options = { host: proxy.address, port, path, agent, method: 'POST', headers: { host } }
+  const { method = 'POST' } = parts
+  const options = { host: proxy.address, port, path, agent, method, headers: { host } }
   return new Promise(resolve => {
     const fail = (error: NodeJS.ErrnoException): void => resolve(error.code ?? error.message)
     const request = (isSecure ? https : http).request({ ...options, timeout: 30_000 }, response => {
@@ -60,7 +63,7 @@ export function post(proxy: DrivenProxy, host: string, parts: RequestParts = {})
       text(response).then(body => resolve(status === 200 ? `200 ${body}` : `${status}`), fail)
     })
     request.on('timeout', () => request.destroy(new Error('timeout')))
-    request.on('error', fail).end('body')
+    request.on('error', fail).end(method === 'POST' ? 'body' : undefined)
   })
 }
 
@@ -100,7 +103,7 @@ export async function openWebSocket(
   }
 }
 
-/** Sends requests continuously, both on new and on reused connections. */
+/** Sends POST and GET requests continuously, both on new and on reused connections. */
 export class Load {
   readonly failures: string[] = []
   readonly #clients: readonly Promise<void>[]
@@ -108,10 +111,16 @@ export class Load {
   #isStopped = false
 
   constructor(t: Test, proxy: DrivenProxy, host: string) {
-    this.#clients = [true, true, false].map(async (keepAlive, client) => {
+    const clients = [
+      { method: 'POST', keepAlive: true },
+      { method: 'POST', keepAlive: true },
+      { method: 'POST', keepAlive: false },
+      { method: 'GET', keepAlive: true },
+    ]
+    this.#clients = clients.map(async ({ method, keepAlive }, client) => {
       const agent = secureAgent(t, keepAlive)
       for (this.#sent[client] = 0; !this.#isStopped; this.#sent[client]++) {
-        const result = await post(proxy, host, { agent })
+        const result = await post(proxy, host, { agent, method })
         if (!result.startsWith('200 ')) this.failures.push(result)
       }
     })

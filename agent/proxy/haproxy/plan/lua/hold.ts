@@ -75,10 +75,11 @@ end
 -- Returns false if the route still has no ready task.
 local function wait_for_server(txn, follow_route)
   local backend
+  local twin_suffix = txn:get_var('txn.twin_suffix') or ''
   hold(txn, function()
     follow_route()
     local route = read_route(txn)
-    backend = route.needs_task and (txn.c:nbsrv(route.backend) or 0) == 0 and route.backend
+    backend = route.needs_task and (txn.c:nbsrv(route.backend .. twin_suffix) or 0) == 0 and route.backend
     return backend
   end)
   return not backend

@@ -48,8 +48,8 @@ EnsureResponse.__index = EnsureResponse
 -- By request: the constructor and the converter run in the request's coroutine.
 local filters = setmetatable({}, { __mode = 'k' })
 
--- Safe methods need the filter too. Without it, a request whose task resets the connection after a
--- 1xx response is never released in a backend that declares a filter.
+-- This must not skip any request. In a backend that declares a filter, HAProxy 3.0 never releases a
+-- GET without one if its task resets the connection after a 1xx response.
 function EnsureResponse:new()
   local instance = setmetatable({}, EnsureResponse)
   filters[coroutine.running()] = instance

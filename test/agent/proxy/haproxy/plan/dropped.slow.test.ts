@@ -27,8 +27,16 @@ testEachVersion(t, 'counts requests that get no response', async (t, version) =>
   const streakAt = async (requests: number, inFlight: number): Promise<number> => {
     const rows = await until(
       async () => {
-        const rows = parseStats((await proxy.command('show stat route0 6 -1')).trim())
-        return received >= requests && rows.every(row => row.inFlight === inFlight) && rows
+        const csv = await proxy.commandPair('route0', name => `show stat ${name} 6 -1`)
+        const rows = csv
+          .trim()
+          .split(/\n+(?=#)/)
+          .flatMap(parseStats)
+        // Only a GET is ever left in flight.
+        const isSettled = rows.every(
+          row => row.inFlight === (row.backend === 'route0' ? inFlight : 0),
+        )
+        return received >= requests && isSettled && rows
       },
       30_000,
       () => proxy.output(),

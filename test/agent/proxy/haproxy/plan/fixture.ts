@@ -10,6 +10,7 @@ import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { filesOf } from '../../../../../agent/proxy/haproxy/plan/files.ts'
+import { pairOf } from '../../../../../agent/proxy/haproxy/plan/pairs.ts'
 import { planProxy } from '../../../../../agent/proxy/haproxy/plan/plan.ts'
 import {
   CONFIG_FILE,
@@ -65,6 +66,8 @@ export interface PlannedProxy {
   /** Returns the name of the application that responded, or else the status. */
   reach(url: string, options?: ProbeOptions): Promise<string | number>
   command(line: string): Promise<string>
+  /** Sends a command for a backend, and then for its twin. */
+  commandPair(backend: string, line: (name: string) => string): Promise<string>
   /** Writes the files of another state and waits for a new worker. */
   reload(parts: ProxyStateParts): Promise<void>
   output(): string
@@ -157,6 +160,7 @@ export async function startProxy(
       return headers['x-app']?.toString() ?? status
     },
     command,
+    commandPair: (backend, line) => command(pairOf(backend).map(line).join('; ')),
     reload: async next => {
       plan = write(next, plan)
       await send(join(dir, MASTER_SOCKET), 'reload').catch(() => '')

@@ -58,9 +58,9 @@ for (const [name, backendTls] of Object.entries({ h2c: false, TLS: true }))
 
     // HAProxy gives a server that is added at runtime other defaults.
     for (const [id, server] of proxy.plan.backends.get('route0')?.servers ?? []) {
-      t.match(await proxy.command(addServer('route0/added', server).text), /registered/)
-      await proxy.command('set server route0/added state ready')
-      await proxy.command(`set server route0/${id} state maint`)
+      t.match(await proxy.command(addServer('route0.unsafe/added', server).text), /registered/)
+      await proxy.command('set server route0.unsafe/added state ready')
+      await proxy.command(`set server route0.unsafe/${id} state maint`)
     }
     await expectCalls('added server')
   })
@@ -70,6 +70,6 @@ testEachVersion(t, 'forwards error statuses, and counts them as 2xx', async (t, 
   const client = connect()
   for (const code of [status.UNKNOWN, status.NOT_FOUND, status.INTERNAL, status.UNAVAILABLE])
     await t.rejects(client.call(10, 10, code), { code, details: 'as requested' })
-  const [server] = parseStats((await proxy.command('show stat route0 4 -1')).trim())
+  const [server] = parseStats((await proxy.command('show stat route0.unsafe 4 -1')).trim())
   t.has(server?.counts, { status_2xx: 4, status_5xx: 0 })
 })

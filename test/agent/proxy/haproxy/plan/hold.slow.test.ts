@@ -46,7 +46,8 @@ testEachVersion(t, 'holds requests until the replacement is ready', async (t, ve
   t.equal(await proxy.reach('http://stalled.test'), 'old')
   t.equal((await crashing).status, 503)
   await sleep(4_000)
-  for (const server of ['route0/new', 'route1/new'])
+  // Each request waits only for the backend of its method.
+  for (const server of ['route0.unsafe/new', 'route1/new'])
     await proxy.command(`add server ${server} 127.0.0.1:${next}; set server ${server} state ready`)
   t.strictSame(await held, ['new', 'new'])
   for (const app of ['slow', 'closing'])

@@ -137,8 +137,20 @@ testEachVersion(t, 'a request runs once', async (t, version) => {
   await expectOneRun({ '/close': 'POST', '/reset': 'PATCH', '/invalid': 'POST' })
   await expectErrors(6, 'counts each 502')
 
-  await Promise.all(NAMES.map(app => http2Client(t, proxy)(app, 'GET', '/close')))
-  t.equal(runs.splice(0).length, 4 * NAMES.length, 'retries a GET')
+  const retried = await Promise.all(
+    NAMES.map(async app => {
+      const send = http2Client(t, proxy)
+      return [await send(app, 'GET', '/'), await send(app, 'GET', '/close')].join()
+    }),
+  )
+  t.equal(
+    runs.splice(0).filter(path => path === '/close').length,
+    4 * NAMES.length,
+    'retries a GET',
+  )
+  t.strictSame(retried, Array(NAMES.length).fill('200,502'), 'responds after the last attempt')
+  const log = await proxy.command('show events requests')
+  t.equal(log.match(/\t502\t.*\tGET\t.*\/close$/gm)?.length, NAMES.length, 'logs that response')
   await expectErrors(7, 'counts a retried request once')
 
   const cancelled = new https.Agent()

@@ -78,7 +78,7 @@ t.test('a freed backend is reused last, and backends only grow', async t => {
   t.equal(backendOf(full, 's128.test'), 'route0')
   const replaced = plan({ routes: sites(128, 2) }, full)
   t.equal(backendOf(replaced, 's129.test'), 'route128', 'not freed and taken in the same plan')
-  t.equal(replaced.backends.size, 384)
+  t.equal(replaced.backends.size, 256)
   t.equal(plan({}, replaced).config, replaced.config)
 })
 

@@ -183,8 +183,13 @@ testEachVersion(t, 'balances, retries and keeps clients on their task', async (t
     new Set(await reachSix('http://sticky.test', sticky)),
     new Set([first.headers['x-app']]),
   )
+  t.strictSame(
+    new Set(await reachSix('http://sticky.test', { ...sticky, ...post })),
+    new Set([first.headers['x-app']]),
+    'the cookie applies to every method',
+  )
   t.equal((await proxy.get('http://sticky.test', sticky)).headers['set-cookie'], undefined)
-  await proxy.command(`set server route0/${server} state maint`)
+  await proxy.commandPair('route0', name => `set server ${name}/${server} state maint`)
   const moved = await proxy.get('http://sticky.test', sticky)
   t.strictSame(
     new Set([first, moved].map(({ headers }) => headers['x-app'])),
@@ -207,6 +212,7 @@ testEachVersion(t, 'uses an unreplaced task only if no other appears', async (t,
     ),
   })
   const responses = Promise.all(apps.map(app => proxy.reach(`http://${app}.test`)))
+  const posted = proxy.reach('http://stalled.test', { method: 'POST', body: 'x' })
   await until(
     async () => (await proxy.command('show table waiting')).includes(' key=route0 '),
     5000,
@@ -214,6 +220,7 @@ testEachVersion(t, 'uses an unreplaced task only if no other appears', async (t,
   )
   await proxy.command(`add server route0/new 127.0.0.1:${next}; set server route0/new state ready`)
   t.strictSame(await responses, ['new', 'old'])
+  t.equal(await posted, 'old')
 })
 
 testEachVersion(t, 'holds requests briefly and limits only idle time', async (t, version) => {
@@ -240,8 +247,9 @@ testEachVersion(t, 'holds requests briefly and limits only idle time', async (t,
   )
   await proxy.command(`del map ${proxy.dir}/routes.map moved.test/2F`)
   for (const backend of ['route0', 'route1'])
-    await proxy.command(
-      `add server ${backend}/new 127.0.0.1:${port}; set server ${backend}/new state ready`,
+    await proxy.commandPair(
+      backend,
+      name => `add server ${name}/new 127.0.0.1:${port}; set server ${name}/new state ready`,
     )
   t.equal(await late, 'web')
   t.equal(await moved, 503, 'a held request does not reach the next user of its backend')
