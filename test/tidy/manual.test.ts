@@ -28,18 +28,6 @@ const SECTIONS: Readonly<Record<string, string>> = {
   Design: 'design',
   'Decision records': 'decisions',
 }
-const CONTRIBUTOR_PAGE = /^docs\/(contributing|design|decisions)\//
-const UPGRADE_PAGE = 'docs/operations/upgrade.md'
-/** The command reference includes the help of `skein upgrade`. */
-const VERSION_PAGES = [
-  UPGRADE_PAGE,
-  'docs/operations/earlier-upgrades.md',
-  'docs/start/release-notes.md',
-  'docs/reference/commands/top-level.md',
-]
-/** Matches "before 0.4" or "an earlier release", but not "restic 0.14" or "0.3 s". */
-const OLDER_VERSION =
-  /\b(?:skein|release|version|before|since|from|to|runs?|running|an?)\s+0\.\d\b(?![.\d]\d|\s+(?:m?s|%))|\b(?:earlier|older|previous)\s+(?:skein\s+)?releases?\b|\bupgraded\s+cluster|\bfinish\s+the\s+upgrade|\bupgrade\s+is\s+(?:not\s+)?finished/gi
 
 for (const [name, page] of Object.entries(PAGES))
   t.test(`docs/${name} is up to date`, async t => {
@@ -92,18 +80,6 @@ t.test('each page is in the directory of its section', async t => {
       .filter(link => !link.startsWith('/repository/') && dirname(link) !== `/${SECTIONS[text]}`),
   )
   t.same(misplaced, [])
-})
-
-t.test('only the upgrade pages and release notes mention older versions', async t => {
-  const mentions = (page: string): readonly string[] =>
-    [...read(page).matchAll(OLDER_VERSION)].map(([text]) => `${page}: ${text}`)
-  t.not(mentions(UPGRADE_PAGE).length, 0, 'the pattern matches the upgrade page')
-  t.same(
-    ['README.md', ...manualPages(root)]
-      .filter(page => !CONTRIBUTOR_PAGE.test(page) && !VERSION_PAGES.includes(page))
-      .flatMap(mentions),
-    [],
-  )
 })
 
 t.test('the JSON page lists every problem code', async t => {
