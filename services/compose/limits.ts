@@ -19,7 +19,7 @@ export const COMPOSE_LIMITS = {
     what: 'text after expanding variables, aliases, `extends`, `include` and env files',
   },
   ports: { most: 50_000, what: 'ports of all services after expanding ranges' },
-  services: { most: 2000, what: 'active services' },
+  services: { most: 1000, what: 'active services' },
   extendsDepth: { most: 500, what: 'levels of one `extends` chain' },
   includeDepth: { most: 100, what: 'levels of nested `include`' },
 } as const

@@ -1,6 +1,7 @@
 // Generates docs/reference/limits.md from the limit tables that the managers enforce.
 import { GIT_LIMITS, mebibytes } from '../../daemon/git/limits.ts'
 import { DATA_MAX } from '../../manager/data/checkpoints/take.ts'
+import { PARTS_MAX } from '../../manager/workloads/stack/model/declared.ts'
 import { SET_ASIDE_MAX } from '../../manager/workloads/stack/undo/begin.ts'
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
 import { COMPOSE_LIMITS } from '../../services/compose/limits.ts'
@@ -8,6 +9,8 @@ import { BUNDLE_LIMITS } from '../../services/project/bundle.ts'
 import { KEEP_MAX } from '../../services/data/checkpoint.ts'
 import { LIMITS } from '../../services/spec/limits.ts'
 import { table } from './table.ts'
+
+const PARTS = PARTS_MAX.toLocaleString('en-US')
 
 const sizeText = (bytes: number): string =>
   bytes < 1024 ? `${bytes} bytes` : `${Math.round(bytes / 1024)} KiB`
@@ -37,6 +40,7 @@ updated, scaled, rolled back and moved to another node.
 
 ${table(['quantity', 'limit'], rows)}
 
+A stack can declare ${PARTS} services, ${PARTS} volumes, and ${PARTS} networks, secrets and configs together.
 The changes of one \`stack deploy\` are limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
 
 A [checkpoint](../workloads/checkpoints.md) covers at most ${DATA_MAX} volumes and paths, counting each node's copy. A stack can \`keep\` ${KEEP_MAX} checkpoints, and the set-aside data of ${SET_ASIDE_MAX} rollbacks.

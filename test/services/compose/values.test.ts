@@ -386,7 +386,7 @@ t.test('exponential and repeated expansion is rejected with the limit', async t 
   )
   const chain = `services:\n  s0: {user: u}\n${lines(501, i => `  s${i + 1}: {extends: s${i}}`)}`
   rejects(a('extends: {file: c, service: s501}'), { c: chain }, /extends chain: at most 500$/)
-  rejects(`services:\n${lines(2001, i => `  s${i}:`)}`, {}, /active services: at most 2,000/)
+  rejects(`services:\n${lines(1001, i => `  s${i}:`)}`, {}, /active services: at most 1,000/)
   rejects(`x-a: [${'{},'.repeat(42_000)}]`, {}, /YAML tokens .*: at most 450,000/)
   const nested = Array.from(
     { length: 101 },

@@ -22,6 +22,7 @@ import { checkObjectName } from '../../../../services/kinds/names.ts'
 import { specName } from '../../../../services/kinds/object-names.ts'
 import { validateConfig } from '../../../../services/spec/validate.ts'
 import { validateVolume } from '../../../../services/spec/validate-volume.ts'
+import { COMPOSE_LIMITS } from '../../../../services/compose/limits.ts'
 import type { DataRisk } from '../../../data/risks.ts'
 import type { ResolvedImages } from '../../../nodes/engines/image-id.ts'
 import { normalizeNetworkSpec } from '../../admission/network.ts'
@@ -32,7 +33,7 @@ import { labelled, type PartKind } from './labels.ts'
 import type { Promotion } from './promotion.ts'
 
 /** Maximum number of services per stack, and of its networks, secrets and configs together. */
-export const PARTS_MAX = 1_000
+export const PARTS_MAX: number = COMPOSE_LIMITS.services.most
 
 /** A declared stack resource and its name in the cluster. An external resource has no spec. */
 export interface DeclaredResource<S> {
