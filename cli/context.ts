@@ -14,6 +14,8 @@ export interface Stream {
   readonly isTty: boolean
   /** Terminal width in characters, or 80 if the stream is not a terminal. */
   readonly columns: number
+  /** Terminal height in lines, if the stream is a terminal. */
+  readonly rows?: number | undefined
 }
 
 /** An output stream that a command writes to. */

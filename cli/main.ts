@@ -26,6 +26,9 @@ function sink(stream: NodeJS.WriteStream): Stream {
     get columns() {
       return stream.columns ?? DEFAULT_COLUMNS
     },
+    get rows() {
+      return stream.rows
+    },
   }
 }
 

@@ -1,3 +1,4 @@
+import { equal } from '../../runtime/equal.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import type { CommandContext, Stream } from '../context.ts'
 import { clockText, elapsedText } from './ago.ts'
@@ -154,7 +155,10 @@ class TtyDisplay implements Display {
   }
 
   show(key: string, progress: DisplayedProgress): void {
-    this.#shown.set(key, sanitizeProgress(progress))
+    const { name, running, wanted, note, lines } = sanitizeProgress(progress)
+    const shown = { name, running, wanted, note, lines }
+    if (equal(this.#shown.get(key), shown)) return
+    this.#shown.set(key, shown)
     this.#draw()
   }
 
@@ -171,17 +175,35 @@ class TtyDisplay implements Display {
   }
 
   #draw(): void {
-    const { stderr } = this.#context
-    const lines = [...this.#shown.values()]
-      .filter(progress => !this.#context.isBrief || !isFinished(progress))
-      .flatMap(progress => blockOf(progress, this.#context, this.#shown.size))
-      .map(line => (width(line) < stderr.columns ? line : ellipsis(line, stderr.columns - 1)))
+    const { stderr, isBrief } = this.#context
+    const all = [...this.#shown.values()]
+    const unfinished = all.filter(progress => !isFinished(progress))
+    let visible = this.#visible(isBrief ? unfinished : all)
+    if (visible.omitted > 0 && !isBrief) visible = this.#visible(unfinished)
+    const lines = [
+      ...visible.lines,
+      ...(visible.omitted > 0 ? [`and ${visible.omitted} more`] : []),
+    ].map(line => (width(line) < stderr.columns ? line : ellipsis(line, stderr.columns - 1)))
     const text = linesText(lines)
     if (text === this.#last && this.#drawn > 0) return
     this.#erase()
     stderr.draw(text)
     this.#drawn = lines.length
     this.#last = text
+  }
+
+  /** Returns the blocks that fit the screen, because lines above it cannot be erased. */
+  #visible(blocks: readonly DisplayedProgress[]): { lines: readonly string[]; omitted: number } {
+    // The cursor and the count of the others need one row each.
+    const height = (this.#context.stderr.rows || Infinity) - 2
+    const lines: string[] = []
+    for (const [at, progress] of blocks.entries()) {
+      const block = blockOf(progress, this.#context, this.#shown.size)
+      if (at > 0 && lines.length + block.length > height)
+        return { lines, omitted: blocks.length - at }
+      lines.push(...block)
+    }
+    return { lines, omitted: 0 }
   }
 
   #erase(): void {

@@ -13,6 +13,9 @@ export function sanitizingSink(stream: Stream): Sink {
     get columns() {
       return stream.columns
     },
+    get rows() {
+      return stream.rows
+    },
     write: text => stream.write(sanitize(text)),
     copy: text => stream.write(stream.isTty ? sanitizeColored(text) : text),
     draw: text => stream.write(text),

@@ -20,6 +20,7 @@ function shown(progress: ProgressMode, columns = 60): { written: string; context
         },
         isTty: true,
         columns,
+        rows: 12,
       }),
       env: {},
       clock: new SimClock(Date.UTC(2026, 0, 1, 0, 0, 0)),
@@ -101,6 +102,18 @@ t.test(
     t.match(many.written, /\n {2}40 × preparing\n$/)
   },
 )
+
+t.test('tty: the display fits the screen, and prefers the services that are not done', async t => {
+  const out = shown('tty')
+  const display = displayFor(out.context, false)
+  const done = progressOf([{ ...LINE, mark: 'good' }], 1)
+  for (let at = 0; at < 30; at++)
+    display.show(`s${at}`, { ...(at < 10 ? done : progressOf([LINE])), name: `s${at}` })
+  const screen = out.written.split('ESC[J').at(-1) ?? ''
+  t.same(screen.match(/^s\d+/gm), ['s10', 's11', 's12', 's13', 's14'])
+  t.match(screen, /\nand 15 more\n$/)
+  t.notMatch(out.written, /ESC\[(1[2-9]|[2-9]\d)A/, 'the cursor never has to leave the screen')
+})
 
 t.test('quiet prints nothing; CI and dumb terminals are not redrawn', async t => {
   const out = shown('plain')

@@ -37,7 +37,8 @@ export async function runCli(
   { disk, api, clock, interrupt, showProgram, ask, attempt }: ClientMachine,
 ): Promise<CommandResult> {
   let output = ''
-  const sink = { write: (text: string) => void (output += text), isTty: false, columns: 200 }
+  const write = (text: string): void => void (output += text)
+  const sink = { write, isTty: false, columns: 200, rows: 50 }
   const missing = async (name: string): Promise<never> => {
     throw new StatusError('NotFound', `${name} is not installed`)
   }
