@@ -8,6 +8,7 @@ import { type Failure, toFailure } from '../failure.ts'
 import { type Display, displayFor, withDisplay } from '../output/progress.ts'
 import { withBlockedMerged } from '../wait/blocked.ts'
 import { ServiceWaitGroup } from '../wait/wait-group.ts'
+import { ServiceFeed } from '../wait/feed.ts'
 import { waitUntilGone } from '../wait/gone.ts'
 import { type WaitOptions, waitForService } from '../wait/run.ts'
 import { watchNotice } from '../wait/watch.ts'
@@ -67,19 +68,19 @@ export async function failuresOfAll(
     display.print(`${displayName(service)} is stopped; the change applies when its stack starts`)
   const going = services.filter(service => !isPausedManually(service) && !service.stopped)
   const timeoutMs = timeoutOf(flags)
-  const companions = new ServiceWaitGroup(going.map(({ id }) => id))
+  const ids = going.map(({ id }) => id)
+  const [companions, feed] = [new ServiceWaitGroup(ids), new ServiceFeed(api, context, ids)]
   const actionOf = typeof action === 'function' ? action : () => action
+  const waitFor = (service: Service): Promise<Service | undefined> =>
+    waitForService(context, api, display, service, {
+      action: actionOf(service),
+      timeoutMs,
+      companions,
+      feed,
+      awaitsWatch: flags.waitWatch === true,
+    })
   try {
-    const results = await Promise.allSettled(
-      going.map(service =>
-        waitForService(context, api, display, service, {
-          action: actionOf(service),
-          timeoutMs,
-          companions,
-          awaitsWatch: flags.waitWatch === true,
-        }),
-      ),
-    )
+    const results = await feed.during(() => Promise.allSettled(going.map(waitFor)))
     const converged = results.flatMap(
       result => (result.status === 'fulfilled' && result.value) || [],
     )
@@ -106,8 +107,6 @@ export async function waitUntilAllGone(
   flags: WaitFlags,
 ): Promise<void> {
   await withDisplay(context, flags, display =>
-    Promise.all(
-      services.map(service => waitUntilGone(context, api, display, service, timeoutOf(flags))),
-    ),
+    waitUntilGone(context, api, display, services, timeoutOf(flags)),
   )
 }

@@ -50,7 +50,7 @@ export async function waitForVolumes(
   const follow = ({ volumeId, name }: DrainVolume): Promise<string> =>
     wait<string>(name, async () => {
       const { drain } = (await api.control.getNode({ id: node.id })).node ?? {}
-      const { volumes } = await api.control.listVolumes({})
+      const { volumes } = await api.control.listVolumes({ selection: { ids: [volumeId] } })
       const volume = volumes.find(({ id }) => id === volumeId)
       if (!volume) return { result: '' }
       // Another drain may be moving its own copy of the volume.

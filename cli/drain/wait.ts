@@ -5,9 +5,10 @@ import { shutdownDelayText } from '../../services/task/shutdown.ts'
 import { isStandalone, isDesired, taskName } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { Exit, Failure, unlessMissing } from '../failure.ts'
+import { Exit, Failure } from '../failure.ts'
 import { elapsedText } from '../output/ago.ts'
 import { type Display, canRedraw } from '../output/progress.ts'
+import { currentTasks } from '../wait/current.ts'
 import { poll, type Polling, waitLimitMs } from '../wait/poll.ts'
 import { blockingReason } from './plan.ts'
 
@@ -99,11 +100,11 @@ async function remainingTasks(api: Api, nodeId: string): Promise<readonly Remain
   const there = occupyingTasks(tasks).filter(task => !isStandalone(task))
   if (there.length === 0) return awaitingData(api, nodeId)
   const ids = new Set(there.filter(isDesired).map(task => task.serviceId))
-  const responses = await Promise.all(
-    [...ids].map(serviceId => unlessMissing(api.control.listTasks({ serviceId }))),
-  )
-  const siblings = responses.flatMap(response => response?.tasks ?? [])
-  return there.map(task => ({ task, reason: blockingReason(task, siblings) }))
+  const siblings = await currentTasks(api, ids)
+  return there.map(task => ({
+    task,
+    reason: blockingReason(task, siblings.get(task.serviceId) ?? []),
+  }))
 }
 
 /** Returns the tasks that still need data from the node, although their predecessors have stopped. */

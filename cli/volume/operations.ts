@@ -109,7 +109,7 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
     continues: `volume ${name} is still being backed up`,
     next: [`skein volume backup --cancel ${name}`],
     async poll() {
-      const { volumes, users } = await api.control.listVolumes({})
+      const { volumes, users } = await api.control.listVolumes({ selection: { ids: [initial.id] } })
       const volume = requireVolume(volumes, initial)
       const same = backupsOf(volume).find(each => each.repository === requested?.repository)
       const backup = withRun(volume) ?? same ?? null
@@ -135,7 +135,8 @@ export function volumeBackup(api: Api, initial: Volume, runId: string): WatchedO
 
 /** Fetches the volume's current state. @throws Failure if the volume has been removed */
 export async function currentVolume(api: Api, initial: Volume): Promise<Volume> {
-  return requireVolume((await api.control.listVolumes({})).volumes, initial)
+  const { volumes } = await api.control.listVolumes({ selection: { ids: [initial.id] } })
+  return requireVolume(volumes, initial)
 }
 
 function requireVolume(volumes: readonly Volume[], initial: Volume): Volume {

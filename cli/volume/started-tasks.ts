@@ -24,6 +24,7 @@ import { NodeNameLookup } from '../model/lookup.ts'
 import { hasExitedEarly } from '../../services/task/early-exit.ts'
 import { failureReason } from '../../services/release/failure-text.ts'
 import { RELEASE_POLICIES } from '../../services/release/policies.ts'
+import { currentTasks } from '../wait/current.ts'
 import type { WatchedOperation } from '../wait/operation.ts'
 import { type SlotView, slotsOf } from '../wait/view.ts'
 
@@ -54,9 +55,8 @@ export function startedTasks(
     return clock.monotonic() - sinceMs >= periodMs && !isMonitored(task)
   }
 
-  async function isServiceUp(service: Service, changed: Changed): Promise<boolean> {
+  function isServiceUp(service: Service, tasks: readonly Task[], changed: Changed): boolean {
     if (!service.spec || isJob(service.spec)) return true
-    const { tasks } = await api.control.listTasks({ serviceId: service.id })
     const { endedAtMs = 0, settlingMs = 0 } = changed.volume.lastMove ?? {}
     const isRecent = (task: Task): boolean =>
       Math.max(appliedAtMs(task), createdAtMs(task)) >= endedAtMs - settlingMs
@@ -138,15 +138,19 @@ export function startedTasks(
         if (needed) notes.add(`${user} is still waiting for volume ${nameOf(needed)}`)
         return needed !== undefined
       }
-      let isDone = true
+      const byName = new Map(services.map(service => [nameOf(service), service]))
+      const awaited: (readonly [Service, Changed])[] = []
       for (const volume of volumes.filter(({ id }) => ids.includes(id))) {
-        const [changed, names] = [{ volume, nodes }, servicesOf(volume)]
+        const changed = { volume, nodes }
         for (const user of usersOf('containers', volume))
           if (!awaitsOther('containers', user)) containers.set(user, changed)
-        for (const service of services.filter(each => names.has(nameOf(each))))
-          if (!awaitsOther('services', nameOf(service)) && !(await isServiceUp(service, changed)))
-            isDone = false
+        for (const service of [...servicesOf(volume)].flatMap(each => byName.get(each) ?? []))
+          if (!awaitsOther('services', nameOf(service))) awaited.push([service, changed])
       }
+      const tasks = await currentTasks(api, new Set(awaited.map(([{ id }]) => id)))
+      const isDone = awaited
+        .map(([service, changed]) => isServiceUp(service, tasks.get(service.id) ?? [], changed))
+        .every(Boolean)
       const areUp = (await areContainersUp()) && isDone
       return areUp ? { result: [...notes] } : { note: 'starting tasks' }
     },

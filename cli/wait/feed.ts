@@ -1,6 +1,6 @@
-// Keeps a service's state up to date while the CLI waits for it. Uses a watch, and falls back to
-// polling every second while the watch is unavailable. A leader change can delay the wait but does
-// not abort it.
+// Keeps the state of services up to date while the CLI waits for them. Uses one watch for all of
+// them, and falls back to polling every second while the watch is unavailable. A leader change can
+// delay the wait but does not abort it.
 import { Notifier } from '../../runtime/listeners.ts'
 import { waitUntil } from '../../runtime/deadline.ts'
 import {
@@ -12,73 +12,95 @@ import {
 } from '../../proto/index.ts'
 import { Backoff } from '../../runtime/backoff.ts'
 import { sleep } from '../../runtime/clock.ts'
+import { byId } from '../../runtime/collections.ts'
 import { hasCode } from '../../runtime/errors.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { unlessMissing } from '../failure.ts'
+import { currentServices, currentTasks } from './current.ts'
 import type { ServiceSnapshot } from './view.ts'
 
 const POLL_MS = 1_000
 /** The watch feed fails if no manager has responded for this long. */
 const UNAVAILABLE_MS = 30_000
 
+/** One service's part of the feed. A change wakes only the wait for that service. */
+class WatchedService {
+  service: Service | undefined
+  tasks = new Map<string, Task>()
+  isDirty = false
+  readonly changes = new Notifier()
+
+  notify(): void {
+    this.isDirty = true
+    this.changes.notify()
+  }
+}
+
 export class ServiceFeed {
   readonly #api: Api
   readonly #context: CommandContext
-  readonly #serviceId: string
+  readonly #watched: ReadonlyMap<string, WatchedService>
   readonly #stop = new AbortController()
-  #service: Service | undefined
-  #tasks = new Map<string, Task>()
   #nodes = new Map<string, Node>()
   #failure: unknown
   #lastAnswerMs: number
   #isLoaded = false
-  readonly #changes = new Notifier()
-  #isDirty = false
 
-  constructor(api: Api, context: CommandContext, serviceId: string) {
+  constructor(api: Api, context: CommandContext, serviceIds: readonly string[]) {
     this.#api = api
     this.#context = context
-    this.#serviceId = serviceId
+    this.#watched = new Map(serviceIds.map(id => [id, new WatchedService()]))
     this.#lastAnswerMs = context.clock.monotonic()
   }
 
-  /** Starts watching in the background. */
-  start(): void {
-    this.#run().catch((error: unknown) => {
-      this.#failure = error
-      this.#changed()
-    })
-  }
-
-  stop(): void {
-    this.#stop.abort()
-    this.#changed()
-  }
-
-  /**
-   * Returns the current state, or undefined before the first response.
-   * @throws the error that stopped the feed
-   */
-  snapshot(): ServiceSnapshot | undefined {
-    if (this.#failure !== undefined) throw this.#failure
-    if (!this.#isLoaded) return undefined
-    return {
-      service: this.#service,
-      tasks: [...this.#tasks.values()],
-      nodes: [...this.#nodes.values()],
+  /** Watches the services for as long as `work` runs. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    const operation = this.#context.scope.open()
+    operation.signal.addEventListener('abort', () => this.#end(), { once: true })
+    if (this.#watched.size > 0)
+      this.#run().catch((error: unknown) => {
+        this.#failure = error
+        this.#notifyAll()
+      })
+    try {
+      return await work()
+    } finally {
+      operation.done()
+      this.#end()
     }
   }
 
-  /** Resolves when the state changes, or after `limitMs`. */
-  async changed(limitMs: number): Promise<void> {
-    await waitUntil(this.#context.clock, limitMs, this.#changes.listen, () => this.#isDirty)
-    this.#isDirty = false
+  /**
+   * Returns the service's current state, or undefined before the first response.
+   * @throws the error that stopped the feed
+   */
+  snapshot(serviceId: string): ServiceSnapshot | undefined {
+    if (this.#failure !== undefined) throw this.#failure
+    if (!this.#isLoaded) return undefined
+    const { service, tasks } = this.#of(serviceId)
+    return { service, tasks: [...tasks.values()], nodes: [...this.#nodes.values()] }
   }
 
-  #changed(): void {
-    this.#isDirty = true
-    this.#changes.notify()
+  /** Resolves when the service's state changes, or after `limitMs`. */
+  async changed(serviceId: string, limitMs: number): Promise<void> {
+    const watched = this.#of(serviceId)
+    await waitUntil(this.#context.clock, limitMs, watched.changes.listen, () => watched.isDirty)
+    watched.isDirty = false
+  }
+
+  #of(serviceId: string): WatchedService {
+    const watched = this.#watched.get(serviceId)
+    if (!watched) throw new Error(`service ${serviceId} is not in the feed`)
+    return watched
+  }
+
+  #end(): void {
+    this.#stop.abort()
+    this.#notifyAll()
+  }
+
+  #notifyAll(): void {
+    for (const watched of this.#watched.values()) watched.notify()
   }
 
   async #run(): Promise<void> {
@@ -110,43 +132,43 @@ export class ServiceFeed {
     let isFirst = true
     for await (const message of messages) {
       if (isFirst) await this.#load()
-      else for (const event of message.events) this.#apply(event)
+      else this.#apply(message.events)
       isFirst = false
       backoff.reset()
       this.#lastAnswerMs = this.#context.clock.monotonic()
-      if (message.events.length > 0) this.#changed()
     }
   }
 
   async #load(): Promise<void> {
-    const { control } = this.#api
-    const [listed, { nodes }] = await Promise.all([
-      unlessMissing(control.listTasks({ serviceId: this.#serviceId })),
-      control.listNodes({}),
+    const [tasks, { nodes }] = await Promise.all([
+      currentTasks(this.#api, this.#watched.keys()),
+      this.#api.control.listNodes({}),
     ])
-    // Read the service last, so that a failed task is never seen without the rollback that it
+    // Read the services last, so that a failed task is never seen without the rollback that it
     // triggered.
-    const response = await unlessMissing(control.getService({ id: this.#serviceId }))
-    this.#service = response?.service ?? undefined
-    const tasks = listed?.tasks ?? []
-    this.#tasks = new Map(
-      tasks.filter(task => task.serviceId === this.#serviceId).map(task => [task.id, task]),
-    )
-    this.#nodes = new Map(nodes.map(node => [node.id, node]))
+    const services = await currentServices(this.#api, this.#watched.keys())
+    for (const [id, watched] of this.#watched) {
+      watched.service = services.get(id)
+      watched.tasks = byId(tasks.get(id) ?? [])
+    }
+    this.#nodes = byId(nodes)
     this.#isLoaded = true
     this.#lastAnswerMs = this.#context.clock.monotonic()
-    this.#changed()
+    this.#notifyAll()
   }
 
-  #apply(event: WatchEvent): void {
-    const isGone = event.kind === ActionKind.DELETE
-    if (event.object === 'service') {
-      if (event.service.id !== this.#serviceId) return
-      this.#service = isGone ? undefined : newer(this.#service, event.service)
-    } else if (event.object === 'task') {
-      if (event.task.serviceId !== this.#serviceId) return
-      put(this.#tasks, event.task, isGone)
-    } else if (event.object === 'node') put(this.#nodes, event.node, isGone)
+  #apply(events: readonly WatchEvent[]): void {
+    for (const event of events) {
+      const isGone = event.kind === ActionKind.DELETE
+      if (event.object === 'node') put(this.#nodes, event.node, isGone)
+      const watched = this.#watched.get(event.service?.id ?? event.task?.serviceId ?? '')
+      if (!watched) continue
+      if (event.object === 'task') put(watched.tasks, event.task, isGone)
+      if (event.object === 'service')
+        watched.service = isGone ? undefined : newer(watched.service, event.service)
+      watched.notify()
+    }
+    if (events.some(({ object }) => object === 'node')) this.#notifyAll()
   }
 }
 

@@ -4,14 +4,14 @@ import { occupyingTasks } from '../../services/node/drain.ts'
 import { displayName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { unlessMissing } from '../failure.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
 import type { Display } from '../output/progress.ts'
+import { currentTasks } from './current.ts'
 import { poll, type Polling, waitLimitMs } from './poll.ts'
 import { waitText } from '../../services/wait/wait.ts'
 import { oldTaskWait } from '../../services/status/waits.ts'
 import { byId } from '../../runtime/collections.ts'
-import { reporterFor } from './reporter.ts'
+import { reporterFor, type WaitReporter } from './reporter.ts'
 import { stopOrderWait } from '../../services/stack/order.ts'
 
 const POLL_MS = 300
@@ -27,58 +27,78 @@ export function remainingTasks(tasks: readonly Task[], nodes: readonly Node[]): 
 }
 
 /**
- * Waits until the service's tasks have stopped.
- * @throws Failure on timeout or Ctrl-C
+ * Waits until the services' tasks have stopped.
+ * @throws Failure on timeout or Ctrl-C, for the first service that still has a task
  */
 export async function waitUntilGone(
   context: CommandContext,
   api: Api,
   display: Display,
-  service: Service,
+  services: readonly Service[],
   timeoutMs: number | undefined,
 ): Promise<void> {
-  const name = displayName(service)
-  let waits: readonly Wait[] = []
+  let pending = services.map(service => new StoppingService(context, display, service))
+  if (pending.length === 0) return
   const polling: Polling = {
     periodMs: POLL_MS,
     timeoutMs: waitLimitMs(context, timeoutMs),
-    continues: `service ${name} was ${service.stopped ? 'stopped' : 'removed'}, but its tasks are still stopping`,
-    why: () => waits.map(wait => waitText(wait, context.clock.now())),
+    get continues() {
+      return pending[0]?.continues ?? ''
+    },
+    why: () => pending[0]?.waits.map(wait => waitText(wait, context.clock.now())) ?? [],
     next: ['skein ps'],
   }
-  const reporter = reporterFor(context, display)
-  let total = 0
   await poll(context, polling, async () => {
-    const [left, { nodes }] = await Promise.all([
-      tasksOf(api, service.id),
+    const ids = pending.map(({ id }) => id)
+    const [tasks, { nodes }] = await Promise.all([
+      currentTasks(api, ids),
       api.control.listNodes({}),
     ])
-    const there = remainingTasks(left, nodes)
-    if (there.length === 0) return true
-    total = Math.max(total, there.length)
-    const known = byId(nodes)
-    const order = stopOrderWait(service, there)
-    waits = order ? [order] : there.slice(0, WAITS_MAX).map(task => oldTaskWait(task, known))
-    reporter.observe(waits[0])
-    const names = new NodeNameLookup(nodes)
-    const lines = there.map(task => ({
-      name: names.ofTask(task),
-      text: `stopping on ${names.of(task.nodeId)}`,
-      mark: 'busy' as const,
-    }))
-    const running = total - there.length
-    display.show(service.id, { name, running, wanted: total, note: 'stopping', lines })
-    return undefined
+    const left = Map.groupBy(
+      remainingTasks([...tasks.values()].flat(), nodes),
+      ({ serviceId }) => serviceId,
+    )
+    pending = pending.filter(({ id }) => left.has(id))
+    const [known, names] = [byId(nodes), new NodeNameLookup(nodes)]
+    for (const each of pending) each.show(left.get(each.id) ?? [], known, names)
+    return pending.length === 0 || undefined
   })
 }
 
-/**
- * Lists the tasks of a removed service. If the manager no longer recognizes the service ID, falls
- * back to searching all tasks.
- */
-async function tasksOf(api: Api, serviceId: string): Promise<readonly Task[]> {
-  const own = await unlessMissing(api.control.listTasks({ serviceId }))
-  if (own) return own.tasks
-  const { tasks } = await api.control.listTasks({})
-  return tasks.filter(task => task.serviceId === serviceId)
+/** Reports the progress of one service. */
+class StoppingService {
+  readonly id: string
+  readonly continues: string
+  waits: readonly Wait[] = []
+  readonly #service: Service
+  readonly #display: Display
+  readonly #reporter: WaitReporter
+  #total = 0
+
+  constructor(context: CommandContext, display: Display, service: Service) {
+    const change = service.stopped ? 'stopped' : 'removed'
+    this.id = service.id
+    this.continues = `service ${displayName(service)} was ${change}, but its tasks are still stopping`
+    this.#service = service
+    this.#display = display
+    this.#reporter = reporterFor(context, display)
+  }
+
+  show(tasks: readonly Task[], nodes: ReadonlyMap<string, Node>, names: NodeNameLookup): void {
+    this.#total = Math.max(this.#total, tasks.length)
+    const order = stopOrderWait(this.#service, tasks)
+    this.waits = order ? [order] : tasks.slice(0, WAITS_MAX).map(task => oldTaskWait(task, nodes))
+    this.#reporter.observe(this.waits[0])
+    this.#display.show(this.id, {
+      name: displayName(this.#service),
+      running: this.#total - tasks.length,
+      wanted: this.#total,
+      note: 'stopping',
+      lines: tasks.map(task => ({
+        name: names.ofTask(task),
+        text: `stopping on ${names.of(task.nodeId)}`,
+        mark: 'busy',
+      })),
+    })
+  }
 }

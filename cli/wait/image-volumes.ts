@@ -6,6 +6,7 @@ import { displayName } from '../../services/kinds/object-names.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
 import { NodeNameLookup } from '../model/lookup.ts'
+import { currentTasks } from './current.ts'
 
 /**
  * @param updated the services as the update stored them
@@ -13,13 +14,13 @@ import { NodeNameLookup } from '../model/lookup.ts'
  */
 export async function warnOfImageVolumes(
   { stderr }: CommandContext,
-  { control }: Api,
+  api: Api,
   updated: readonly Service[],
   announced: readonly string[],
 ): Promise<void> {
   const watched = new Map(updated.filter(each => each.keptVolumes).map(each => [each.id, each]))
   if (watched.size === 0) return
-  const all = Map.groupBy((await control.listTasks({})).tasks, ({ serviceId }) => serviceId)
+  const all = await currentTasks(api, watched.keys())
   let names: NodeNameLookup | undefined
   for (const [id, service] of watched) {
     const tasks = all.get(id) ?? []
@@ -27,7 +28,7 @@ export async function warnOfImageVolumes(
     const texts = new Set<string>()
     for (const task of tasks.filter(({ meta }) => (meta?.createdAtMs ?? 0) >= sinceMs)) {
       if (reportedVolumeChanges(task, tasks, '').length === 0) continue
-      names ??= new NodeNameLookup((await control.listNodes({})).nodes)
+      names ??= new NodeNameLookup((await api.control.listNodes({})).nodes)
       for (const { text } of reportedVolumeChanges(task, tasks, names.of(task.nodeId)))
         if (!announced.some(line => line.includes(text))) texts.add(text)
     }

@@ -57,13 +57,12 @@ export async function poll<T>(
   const {
     periodMs,
     timeoutMs,
-    continues,
     next,
     why = () => [],
     tolerates = isTransient,
     outageMs = 30_000,
     timedOut = () =>
-      new Failure(`timed out: ${continues}`, { exit: Exit.TIMEOUT, why: why(), next }),
+      new Failure(`timed out: ${polling.continues}`, { exit: Exit.TIMEOUT, why: why(), next }),
   } = polling
   const startMs = clock.monotonic()
   let respondedMs = startMs
@@ -82,5 +81,9 @@ export async function poll<T>(
     const pauseMs = Math.min(periodMs, timeoutMs - passedMs)
     await scope.run(signal => sleep(clock, pauseMs, signal)).catch(() => undefined)
   } while (!interrupt.aborted)
-  throw new Failure(`interrupted: ${continues}`, { exit: Exit.INTERRUPTED, why: why(), next })
+  throw new Failure(`interrupted: ${polling.continues}`, {
+    exit: Exit.INTERRUPTED,
+    why: why(),
+    next,
+  })
 }

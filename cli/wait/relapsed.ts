@@ -1,5 +1,5 @@
-import pLimit from 'p-limit'
-import { type Service, TaskState } from '../../proto/index.ts'
+import { type Service, type Task, TaskState } from '../../proto/index.ts'
+import { byId } from '../../runtime/collections.ts'
 import { hasCrashed } from '../../services/task/crash.ts'
 import { isRolloutHeld } from '../../services/release/rollout.ts'
 import { isJob } from '../../services/service/service.ts'
@@ -7,10 +7,8 @@ import { byAge, isRunnable, isTerminal, observedState } from '../../services/tas
 import { isRollback } from '../../services/release/update.ts'
 import { hasFailedRevision } from '../../services/release/working-revision.ts'
 import type { Api } from '../connection.ts'
-import { unlessMissing } from '../failure.ts'
+import { currentServices, currentTasks } from './current.ts'
 import { isSuperseded } from './superseded.ts'
-
-const MAX_CONCURRENT_CALLS = 8
 
 /** Returns the services, as written, whose revisions have since failed or been replaced. */
 export async function undoneServices(
@@ -18,16 +16,16 @@ export async function undoneServices(
   written: readonly Service[],
 ): Promise<readonly Service[]> {
   if (written.length < 2) return []
-  const undone = await pLimit(MAX_CONCURRENT_CALLS).map(written, async before => {
-    const now = (await unlessMissing(api.control.getService({ id: before.id })))?.service
-    const isUndone =
+  const current = await currentServices(api, byId(written).keys())
+  return written.filter(before => {
+    const now = current.get(before.id)
+    return (
       !now ||
       hasFailedRevision(now) ||
       (isRollback(now) && !isRollback(before)) ||
       isSuperseded(before, now)
-    return isUndone ? [before] : []
+    )
   })
-  return undone.flat()
 }
 
 /**
@@ -39,15 +37,17 @@ export async function relapsedServices(
   services: readonly Service[],
 ): Promise<readonly Service[]> {
   if (services.length < 2) return []
-  const relapsed = await pLimit(MAX_CONCURRENT_CALLS).map(services, async ({ id, spec }) => {
-    if (spec === null || isJob(spec)) return []
-    const { tasks } = await api.control.listTasks({ serviceId: id })
-    const live = tasks.filter(isRunnable)
-    if (live.length === 0 || live.some(task => observedState(task) === TaskState.RUNNING)) return []
-    const previous = tasks.toSorted(byAge).findLast(task => isTerminal(observedState(task)))
-    if (!previous || !hasCrashed(previous)) return []
-    const { service } = await api.control.getService({ id })
-    return service && !isRolloutHeld(service) ? [service] : []
-  })
-  return relapsed.flat()
+  const ids = services.flatMap(({ id, spec }) => (spec === null || isJob(spec) ? [] : id))
+  const tasks = await currentTasks(api, ids)
+  const down = ids.filter(id => isDownAfterCrash(tasks.get(id) ?? []))
+  const current = await currentServices(api, down)
+  return down.flatMap(id => current.get(id) ?? []).filter(service => !isRolloutHeld(service))
+}
+
+function isDownAfterCrash(tasks: readonly Task[]): boolean {
+  const live = tasks.filter(isRunnable)
+  if (live.length === 0 || live.some(task => observedState(task) === TaskState.RUNNING))
+    return false
+  const previous = tasks.toSorted(byAge).findLast(task => isTerminal(observedState(task)))
+  return previous !== undefined && hasCrashed(previous)
 }

@@ -26,7 +26,7 @@ import type { ServiceWaitGroup } from './wait-group.ts'
 import { type ConvergenceProgress, checkConvergence } from './converge.ts'
 import { hasExitedEarly } from '../../services/task/early-exit.ts'
 import { failureReason } from '../../services/release/failure-text.ts'
-import { ServiceFeed } from './feed.ts'
+import type { ServiceFeed } from './feed.ts'
 import { EMPTY_WAIT_HISTORY, type WaitHistory } from './memory.ts'
 import type { WaitGoal } from './outcome.ts'
 import { waitLimitMs } from './poll.ts'
@@ -62,6 +62,7 @@ export interface WaitOptions {
    */
   readonly companions?: ServiceWaitGroup
   readonly awaitsWatch?: boolean
+  readonly feed: ServiceFeed
 }
 
 /**
@@ -77,6 +78,7 @@ export async function waitForService(
   options: WaitOptions,
 ): Promise<Service | undefined> {
   const { clock, interrupt } = context
+  const { feed } = options
   const isAttended = canRedraw(context)
   const goal: WaitGoal = {
     serviceId: service.id,
@@ -89,87 +91,74 @@ export async function waitForService(
   const name = displayName(service)
   const startMs = clock.monotonic()
   const limitMs = waitLimitMs(context, options.timeoutMs)
-  const feed = new ServiceFeed(api, context, service.id)
-  const operation = context.scope.open()
-  operation.signal.addEventListener('abort', () => feed.stop(), { once: true })
-  feed.start()
   let memory: WaitHistory = EMPTY_WAIT_HISTORY
   let last: ConvergenceProgress | undefined
   let explained = ''
-  try {
-    for (;;) {
-      if (interrupt.aborted) throw interrupted(name, goal.action)
-      const snapshot = feed.snapshot()
-      if (snapshot !== undefined) {
-        const seen = checkConvergence(goal, memory, snapshot, clock.monotonic())
-        memory = seen.memory
-        const { service: now } = snapshot
-        const waits =
-          now === undefined ? '' : rolloutText(now, isAttended ? clock.now() : undefined)
-        const order = now && startOrderWait(now, snapshot.tasks, clock.now())
-        const note = waits || (order ? waitText(order) : '')
-        last = note === '' ? seen.progress : { ...seen.progress, note, isNotePassing: true }
-        display.show(service.id, last)
-        options.companions?.noteHealth(name, last.outcome.kind === 'failed', clock.monotonic())
-        if (last.outcome.kind === 'done') {
-          const tookMs = clock.monotonic() - startMs
-          options.companions?.up(service.id, clock.monotonic(), lastStartMs(snapshot))
-          const isUnchanged = options.action === 'keep' || options.action === 'watch'
-          const wasUp = isUnchanged && tookMs < PASSING_MS
-          const verdict = wasUp ? '' : verdictOf(now, goal.action)
-          if (!context.isBrief || !wasUp)
-            display.print(
-              now?.spec?.schedule
-                ? `${name}: ${triggerText(name, now.spec.schedule)}`
-                : `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
-            )
-          return now
-        }
-        if (last.outcome.kind === 'awaitingPromotion') {
-          options.companions?.awaitsPromotion(service.id)
-          display.print(`${name}: ${now?.rollout?.message}`)
+  for (;;) {
+    if (interrupt.aborted) throw interrupted(name, goal.action)
+    const snapshot = feed.snapshot(service.id)
+    if (snapshot !== undefined) {
+      const seen = checkConvergence(goal, memory, snapshot, clock.monotonic())
+      memory = seen.memory
+      const { service: now } = snapshot
+      const waits = now === undefined ? '' : rolloutText(now, isAttended ? clock.now() : undefined)
+      const order = now && startOrderWait(now, snapshot.tasks, clock.now())
+      const note = waits || (order ? waitText(order) : '')
+      last = note === '' ? seen.progress : { ...seen.progress, note, isNotePassing: true }
+      display.show(service.id, last)
+      options.companions?.noteHealth(name, last.outcome.kind === 'failed', clock.monotonic())
+      if (last.outcome.kind === 'done') {
+        const tookMs = clock.monotonic() - startMs
+        options.companions?.up(service.id, clock.monotonic(), lastStartMs(snapshot))
+        const isUnchanged = options.action === 'keep' || options.action === 'watch'
+        const wasUp = isUnchanged && tookMs < PASSING_MS
+        const verdict = wasUp ? '' : verdictOf(now, goal.action)
+        if (!context.isBrief || !wasUp)
           display.print(
-            `to continue: skein service promote ${name} (or: skein service revert ${name})`,
+            now?.spec?.schedule
+              ? `${name}: ${triggerText(name, now.spec.schedule)}`
+              : `${name}: ${last.running} of ${last.wanted} in ${elapsedText(tookMs)}${verdict}`,
           )
-          return undefined
-        }
-        const names = new NodeNameLookup(snapshot.nodes)
-        // The update of another service may free a port, an address or room only in its last step.
-        const mayRecover =
-          last.outcome.kind === 'failed' &&
-          (last.outcome.isRetried === true || last.outcome.exit === Exit.UNPLACEABLE) &&
-          options.companions?.mayRecover(
-            service.id,
-            clock.monotonic(),
-            last.outcome.isRetried && last.outcome.task
-              ? appliedAtMs(last.outcome.task)
-              : undefined,
-          ) === true
-        if (last.outcome.kind === 'failed' && !mayRecover) {
-          options.companions?.failed(service.id, last.outcome.exit)
-          throw await failed(api, last, names, now ?? service, options.action)
-        }
-        const isWaiting = now !== undefined && awaitsOthers(now, options, clock.monotonic())
-        const exit = options.companions?.waits(service.id, isWaiting)
-        if (exit === Exit.DONE) {
-          display.print(`${name} ${waits}`)
-          return undefined
-        }
-        if (exit !== undefined) throw blocked(now ?? service, waits || last.note, exit, options)
-        if (last.stuck !== undefined && explained !== last.stuck.id) {
-          explained = last.stuck.id
-          const explanation = await explain(api, last.stuck)
-          if (explanation !== undefined) display.print(explanationLines(explanation).join('\n'))
-        }
+        return now
       }
-      const passedMs = clock.monotonic() - startMs
-      if (passedMs >= limitMs)
-        throw timedOut(name, last, passedMs, waitLines(snapshot, clock.now()))
-      await feed.changed(Math.min(EVALUATE_MS, limitMs - passedMs))
+      if (last.outcome.kind === 'awaitingPromotion') {
+        options.companions?.awaitsPromotion(service.id)
+        display.print(`${name}: ${now?.rollout?.message}`)
+        display.print(
+          `to continue: skein service promote ${name} (or: skein service revert ${name})`,
+        )
+        return undefined
+      }
+      const names = new NodeNameLookup(snapshot.nodes)
+      // The update of another service may free a port, an address or room only in its last step.
+      const mayRecover =
+        last.outcome.kind === 'failed' &&
+        (last.outcome.isRetried === true || last.outcome.exit === Exit.UNPLACEABLE) &&
+        options.companions?.mayRecover(
+          service.id,
+          clock.monotonic(),
+          last.outcome.isRetried && last.outcome.task ? appliedAtMs(last.outcome.task) : undefined,
+        ) === true
+      if (last.outcome.kind === 'failed' && !mayRecover) {
+        options.companions?.failed(service.id, last.outcome.exit)
+        throw await failed(api, last, names, now ?? service, options.action)
+      }
+      const isWaiting = now !== undefined && awaitsOthers(now, options, clock.monotonic())
+      const exit = options.companions?.waits(service.id, isWaiting)
+      if (exit === Exit.DONE) {
+        display.print(`${name} ${waits}`)
+        return undefined
+      }
+      if (exit !== undefined) throw blocked(now ?? service, waits || last.note, exit, options)
+      if (last.stuck !== undefined && explained !== last.stuck.id) {
+        explained = last.stuck.id
+        const explanation = await explain(api, last.stuck)
+        if (explanation !== undefined) display.print(explanationLines(explanation).join('\n'))
+      }
     }
-  } finally {
-    operation.done()
-    feed.stop()
+    const passedMs = clock.monotonic() - startMs
+    if (passedMs >= limitMs) throw timedOut(name, last, passedMs, waitLines(snapshot, clock.now()))
+    await feed.changed(service.id, Math.min(EVALUATE_MS, limitMs - passedMs))
   }
 }
 

@@ -1,6 +1,7 @@
 // Reports what the nodes could not apply, once the tasks of a change are running.
 import type { Node, Service } from '../../proto/index.ts'
 import { sleep } from '../../runtime/clock.ts'
+import { byId } from '../../runtime/collections.ts'
 import { sanitizeLine } from '../../runtime/text.ts'
 import { namesText } from '../../services/format/counted.ts'
 import { servesNoPublishedPort, silenceText } from '../../services/task/listening.ts'
@@ -13,7 +14,8 @@ import { displayName, nodeName } from '../../services/kinds/object-names.ts'
 import { isRunnable } from '../../services/task/task.ts'
 import type { Api } from '../connection.ts'
 import type { CommandContext } from '../context.ts'
-import { Failure, unlessMissing } from '../failure.ts'
+import { Failure } from '../failure.ts'
+import { currentServices, currentTasks } from './current.ts'
 
 /** A port that an old task has just released is bound in a node's next pass, within 5 s. */
 const ATTEMPTS = 8
@@ -41,19 +43,16 @@ export async function checkNodes(
   await warnOfClosedPorts(context, api, publishing)
   if (!nodes.some(({ description }) => description?.networkProblems.length)) return []
   // Ports are allocated after a change has been accepted.
-  const found = await Promise.all(
-    services.map(({ id }) => unlessMissing(api.control.getService({ id }))),
-  )
-  const current = found.flatMap(each => each?.service ?? [])
+  const found = await currentServices(api, byId(services).keys())
+  const current = services.flatMap(({ id }) => found.get(id) ?? [])
   const isBlocked = (service: Service): boolean => unavailablePorts(service, nodes).length > 0
   for (let attempt = 1; attempt < ATTEMPTS && current.some(isBlocked); attempt++) {
     await sleep(context.clock, RETRY_MS, context.interrupt)
     nodes = (await api.control.listNodes({})).nodes
   }
   if (nodes.some(node => nodeNetworkProblems(node).length > 0)) {
-    const ids = new Set(current.map(({ id }) => id))
-    const { tasks } = await api.control.listTasks({})
-    const own = tasks.filter(task => ids.has(task.serviceId) && isRunnable(task))
+    const tasks = await currentTasks(api, byId(current).keys())
+    const own = current.flatMap(({ id }) => tasks.get(id) ?? []).filter(isRunnable)
     for (const line of networkProblemLines(nodes, own).slice(0, LINES_MAX)) warn(context, line)
   }
   return current.filter(isBlocked).map(service => {
@@ -96,11 +95,9 @@ async function warnOfClosedPorts(
   api: Api,
   services: readonly Service[],
 ): Promise<void> {
-  const listings = await Promise.all(
-    services.map(({ id }) => unlessMissing(api.control.listTasks({ serviceId: id }))),
-  )
-  for (const [at, service] of services.entries()) {
-    const task = listings[at]?.tasks.find(servesNoPublishedPort)
+  const tasks = await currentTasks(api, byId(services).keys())
+  for (const service of services) {
+    const task = tasks.get(service.id)?.find(servesNoPublishedPort)
     if (!task) continue
     const text = `service ${displayName(service)} does not serve its published ports yet`
     warn(context, `${text}: ${silenceText(task)}`)

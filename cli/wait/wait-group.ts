@@ -74,7 +74,7 @@ export class ServiceWaitGroup {
   }
 
   #isAnyStarting(): boolean {
-    return [...this.#starting].some(id => !this.#waiting.has(id))
+    return !this.#starting.isSubsetOf(this.#waiting)
   }
 
   /**

@@ -5,8 +5,8 @@ import { listObjects } from '../objects.ts'
 
 export async function listServices(
   deps: ControlDeps,
-  { brief }: ListServicesRequest,
+  { brief, selection }: ListServicesRequest,
 ): Promise<{ services: Service[] }> {
-  const { services } = await listObjects('service')(deps)
+  const { services } = await listObjects('service')(deps, { selection })
   return { services: brief ? services.map(briefService) : services }
 }

@@ -42,8 +42,11 @@ export async function listTasks(
     const node = request.nodeId === 'self' ? caller.nodeId || deps.nodeId() : request.nodeId
     const nodeId = node && tx.resolve('node', node).id
     const serviceId = request.serviceId && tx.resolve('service', request.serviceId).id
-    if (serviceId === '') return nodeId === '' ? tx.list('task') : tx.tasksOnNode(nodeId)
-    return tx.tasksOfService(serviceId).filter(task => nodeId === '' || task.nodeId === nodeId)
+    const serviceIds = serviceId === '' ? request.services?.ids : [serviceId]
+    if (!serviceIds) return nodeId === '' ? tx.list('task') : tx.tasksOnNode(nodeId)
+    return [...new Set(serviceIds)]
+      .flatMap(id => tx.tasksOfService(id))
+      .filter(task => nodeId === '' || task.nodeId === nodeId)
   })
   return { tasks: (request.brief ? briefTasks(tasks) : tasks).map(task => redact('task', task)) }
 }

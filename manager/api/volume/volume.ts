@@ -20,6 +20,7 @@ import type { ReadTx } from '../../state/store/types.ts'
 import { requireNotRestoring } from '../../data/checkpoints/records.ts'
 import { pendingTransfers } from '../../data/checkpoints/transfers.ts'
 import type { ControlDeps } from '../deps.ts'
+import { type SelectingRequest, selectedObjects } from '../objects.ts'
 import { readCommitted, requireSpec } from '../sequence.ts'
 import { findMark, marksExcept } from '../../data/volumes/marks.ts'
 import { withCopiesReplaced } from '../../data/volumes/identity.ts'
@@ -81,11 +82,11 @@ function requireDriver(tx: ReadTx, { driver, annotations }: VolumeSpec): void {
 
 export async function listVolumes(
   deps: ControlDeps,
-  { askEngines = false }: { readonly askEngines?: boolean },
+  { askEngines = false, selection }: { readonly askEngines?: boolean } & SelectingRequest,
 ): Promise<{ volumes: readonly Volume[]; users: VolumeUsers[] }> {
   if (askEngines) await discoverAllVolumes(deps)
   return deps.store.view(tx => {
-    const volumes = tx.list('volume')
+    const volumes = selectedObjects(tx, 'volume', selection)
     const [uses, transfers] = [volumeUses(tx), pendingTransfers(tx)]
     const users = volumes.flatMap(volume => {
       const use = uses.get(specName(volume.spec))
