@@ -54,6 +54,7 @@ import { runJob } from './service/job.ts'
 import { listServices } from './service/list.ts'
 import { restartService, restartStack, startStack, stopStack } from './stack/lifecycle.ts'
 import { purgeLogs } from './stack/purge-logs.ts'
+import { listRetainedImages } from './service/retained-images.ts'
 import { listRevisions, pinRevision } from './service/revision.ts'
 import { replaceSlot } from './service/replace.ts'
 import { decideRollout, pauseUpdate } from './service/rollout.ts'
@@ -149,6 +150,7 @@ function workloadHandlers({ call, serialized, read, serialize }: Bindings, share
     listServices: read(listServices),
     updateService: serialized(updateService),
     listRevisions: read(listRevisions),
+    listRetainedImages: read(listRetainedImages),
     decideRollout: call(decideRollout),
     pauseUpdate: call(pauseUpdate),
     replaceSlot: serialized(replaceSlot),

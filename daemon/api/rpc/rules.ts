@@ -74,6 +74,7 @@ export const METHODS: Readonly<Record<MethodName, MethodRule>> = {
   'Control.replaceSlot': rule(OPERATORS, ['deploy', 'service']),
   'Control.restartService': rule(OPERATORS, ['deploy', 'service']),
   'Control.listRevisions': rule(OPERATORS, ['view', 'service']),
+  'Control.listRetainedImages': rule(OPERATORS, ['images', 'everything']),
   'Control.pinRevision': rule(OPERATORS, ['deploy', 'service']),
   'Control.runJob': rule(OPERATORS, ['deploy', 'service']),
   'Control.createOneOff': rule(OPERATORS, ['exec', 'service']),

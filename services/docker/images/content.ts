@@ -132,7 +132,13 @@ export function oldEngineContentOf(image: InspectedImage): string {
  * image's creation time in Unix seconds.
  */
 export function mayMatchContent(created: unknown, content: string): boolean {
-  return content.startsWith(`${Number(created)}-`)
+  return contentCreatedAt(content) === Number(created)
+}
+
+/** Returns the creation time that a content fingerprint starts with, in Unix seconds. */
+export function contentCreatedAt(content: string): number | undefined {
+  const seconds = /^(-?\d+)-/.exec(content)?.[1]
+  return seconds === undefined ? undefined : Number(seconds)
 }
 
 function createdAt(text = ''): number {

@@ -96,6 +96,7 @@ export const RPC_CALLS: readonly Drill[] = [
   ok('Control.explainTask', task),
   ok('Control.getContainer', turn => ({ id: turn.task.containerId })),
   ok('Control.listRevisions', base),
+  ok('Control.listRetainedImages', {}),
   ok('Control.listProblems', {}),
   ok('Control.listRoutes', { checkNodes: true }),
   ok('Control.listStackRevisions', { name: BASE }),

@@ -1,16 +1,9 @@
 // Implements `docker image prune`. Images used by a stored service or stack revision are retained,
 // so that a rollback works without a registry or after the registry has deleted the image.
-import type { ImageVersion, Node, Revision } from '../../../../proto/index.ts'
-import { ignoreCodes } from '../../../../runtime/errors.ts'
-import { mayMatchContent } from '../../../../services/docker/images/content.ts'
-import { referenceOf } from '../../../../services/docker/images/reference.ts'
-import {
-  isKnownVersion,
-  mountedImageSpecs,
-  versionOf,
-} from '../../../../services/docker/images/version.ts'
+import type { Node } from '../../../../proto/index.ts'
+import { contentCreatedAt } from '../../../../services/docker/images/content.ts'
 import type { UnusedImages } from '../../../../services/docker/images/unused.ts'
-import { nameOf, nodeName } from '../../../../services/kinds/object-names.ts'
+import { nodeName } from '../../../../services/kinds/object-names.ts'
 import { checkedPlanToken } from '../../../../services/stack/plan-token.ts'
 import type { HttpResponse } from '../../http/response.ts'
 import type { Backend } from '../backend.ts'
@@ -22,7 +15,6 @@ import {
   withoutErrors,
 } from '../engines/request.ts'
 import { forwardPrune, pruneEach } from '../engines/prune.ts'
-import { retainedSpecs } from '../../../../services/release/working-revision.ts'
 
 const MEASURE_LIMIT_MS = 30_000
 
@@ -47,18 +39,14 @@ export async function listUnusedImages(
 }
 
 /** @throws StatusError FailedPrecondition if the call has the token of another plan */
-async function planPrune(
-  backend: Backend,
-  call: DockerApiCall,
-  pins: readonly ImageVersion[],
-): Promise<UnusedImages> {
+async function planPrune(backend: Backend, call: DockerApiCall, pins: Pins): Promise<UnusedImages> {
   const measured = await requestAllNodes(backend, call, '/system/df?type=image', {
     limitMs: MEASURE_LIMIT_MS,
   })
   const { responses, silent } = withoutErrors(measured)
   const images = responses.flatMap(({ node, json }) =>
     ((json as { readonly Images?: readonly MeasuredImage[] | null }).Images ?? [])
-      .filter(image => image.Containers === 0 && !pins.some(pin => isPinned(image, pin)))
+      .filter(image => image.Containers === 0 && !isPinned(image, pins))
       .map(image => ({
         id: image.Id,
         node: nodeName(node),
@@ -76,35 +64,22 @@ async function planPrune(
   return { images, warnings: silent.map(({ reason }) => reason), planToken }
 }
 
-async function pinsOfRevisions({ control }: Backend): Promise<readonly ImageVersion[]> {
-  const revisions: Revision[] = []
-  const { services } = await control.listServices({})
-  for (const { id } of services)
-    revisions.push(...(await revisionsOf(control.listRevisions({ id }))))
-  for (const { stack } of (await control.listStacks({})).stacks) {
-    const name = nameOf(stack)
-    if (stack && stack.id !== '')
-      revisions.push(...(await revisionsOf(control.listStackRevisions({ name }))))
-  }
-  const containers = [
-    ...services.flatMap(retainedSpecs),
-    ...revisions.flatMap(({ spec, stack }) => [spec, ...(stack?.services ?? [])]),
-  ].flatMap(spec => spec?.task?.container ?? [])
-  const references = new Set(
-    containers.flatMap(each => [referenceOf(each), ...each.mounts.map(({ source }) => source)]),
-  )
-  const recorded = services
-    .flatMap(({ images }) => images)
-    .flatMap(({ reference, version }) => (version && references.has(reference) ? [version] : []))
-  const pinned = [...containers, ...containers.flatMap(mountedImageSpecs)]
-  return [...pinned.map(versionOf), ...recorded].filter(isKnownVersion)
+/** The retained versions' fields. An image is pinned if it matches any of them. */
+interface Pins {
+  readonly isEmpty: boolean
+  readonly ids: ReadonlySet<string>
+  readonly digests: ReadonlySet<string>
+  readonly createdAt: ReadonlySet<number>
 }
 
-/** Returns the revisions of a service or stack, or none if it was removed after it was listed. */
-async function revisionsOf(
-  response: Promise<{ readonly revisions: readonly Revision[] }>,
-): Promise<readonly Revision[]> {
-  return (await response.catch(ignoreCodes('NotFound')))?.revisions ?? []
+async function pinsOfRevisions({ control }: Backend): Promise<Pins> {
+  const { versions } = await control.listRetainedImages({})
+  return {
+    isEmpty: versions.length === 0,
+    ids: new Set(versions.map(({ id }) => id)),
+    digests: new Set(versions.flatMap(({ digest }) => digest || [])),
+    createdAt: new Set(versions.flatMap(({ content }) => contentCreatedAt(content) ?? [])),
+  }
 }
 
 /**
@@ -114,15 +89,15 @@ async function revisionsOf(
 async function pruneOthers(
   backend: Backend,
   call: DockerApiCall,
-  pins: readonly ImageVersion[],
+  pins: Pins,
   node: Node,
   limitMs: number,
 ): Promise<NodeResponse> {
   const request = (method: string, path: string, json?: object): Promise<NodeResponse> =>
     requestNode(backend, call, node, path, { method, json, limitMs })
-  const listed = pins.length === 0 ? undefined : await request('GET', '/images/json')
+  const listed = pins.isEmpty ? undefined : await request('GET', '/images/json')
   const images = Array.isArray(listed?.json) ? (listed.json as readonly Listed[]) : []
-  const pinnedImages = images.filter(image => pins.some(pin => isPinned(image, pin)))
+  const pinnedImages = images.filter(image => isPinned(image, pins))
   const holders = pinnedImages.map(
     ({ Id }) => `skein-keeps-${Id.replace(/^sha256:/, '').slice(0, 12)}`,
   )
@@ -156,13 +131,8 @@ interface MeasuredImage extends Listed {
   readonly SharedSize: number
 }
 
-/**
- * Whether an image is the pinned version. Compares the digest and content as well as the ID,
- * because the ID differs between types of image store.
- */
-function isPinned({ Id, Created, RepoDigests }: Listed, version: ImageVersion): boolean {
-  const { id, content, digest } = version
-  if (Id === id || Id === digest || (content !== '' && mayMatchContent(Created, content)))
-    return true
-  return digest !== '' && (RepoDigests ?? []).some(each => each.endsWith(`@${digest}`))
+/** Compares the digest and content too, because the ID differs between types of image store. */
+function isPinned({ Id, Created, RepoDigests }: Listed, pins: Pins): boolean {
+  if (pins.ids.has(Id) || pins.digests.has(Id) || pins.createdAt.has(Created)) return true
+  return (RepoDigests ?? []).some(each => pins.digests.has(each.split('@').at(-1) ?? ''))
 }

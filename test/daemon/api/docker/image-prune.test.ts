@@ -26,16 +26,36 @@ async function withRevision(t: Test, { pruneHangs = false } = {}) {
   return api
 }
 
-t.test('succeeds when a service is removed after it was listed', async t => {
+t.test('succeeds when a service is removed after its images were listed', async t => {
   const api = await withRevision(t)
-  const { listRevisions } = api.control
-  const removeFirst: typeof listRevisions = async (query, caller) => {
+  const { listRetainedImages } = api.control
+  const removeAfter: typeof listRetainedImages = async (query, caller) => {
+    const response = await listRetainedImages(query, caller)
     await api.store.update(tx => tx.delete('service', 'app'))
-    return listRevisions(query, caller)
+    return response
   }
-  Object.assign(api.control, { listRevisions: removeFirst })
+  Object.assign(api.control, { listRetainedImages: removeAfter })
   t.equal((await api.ask('POST', '/images/prune')).status, 200)
   t.equal(api.store.view(tx => tx.list('service')).length, 0, 'the service was removed')
+})
+
+t.test('keeps the images that only a revision of a service or stack refers to', async t => {
+  const listed = ['service', 'stack', 'content', 'other'].map((name, Created) => ({
+    Id: `sha256:${name}`,
+    Created,
+  }))
+  const api = await rig(t, { m1: line => ({ json: line === 'GET /images/json' ? listed : {} }) })
+  const specOf = (version: object) => ({ task: { container: { image: 'app:1', ...version } } })
+  const copied = specOf({ imageId: 'sha256:elsewhere', imageContent: '2-layers' })
+  const services = [specOf({ imageId: 'sha256:stack' }), copied]
+  const spec = specOf({ imageId: 'sha256:service' })
+  await api.store.update(tx => {
+    tx.create('revision', make(v1.Revision, { id: 'app.1', serviceId: 'app', spec }))
+    tx.create('revision', make(v1.Revision, { id: 's.1', stackId: 's', stack: { services } }))
+  })
+  await api.ask('POST', '/images/prune')
+  const kept = api.asked.flatMap(line => /create\?name=skein-keeps-(\w+)/.exec(line)?.[1] ?? [])
+  t.same(kept, ['service', 'stack', 'content'])
 })
 
 t.test('removes its helper containers when the client disconnects', async t => {

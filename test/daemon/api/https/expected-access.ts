@@ -79,6 +79,7 @@ export const METHOD_ACCESS = byEntry({
     Control.prepareSeed, Control.readSeed, Control.writeSeed
     Control.createSecret, Control.updateSecret, Control.removeSecret
     Control.createConfig, Control.updateConfig, Control.removeConfig`,
+  images: 'Control.listRetainedImages',
   nodes: 'Control.updateNode, Control.drainNode, Control.rebalance, Control.checkNetworks',
   join: 'Control.getJoinTokens, Control.getUnlockKey',
   cluster: `
