@@ -4,6 +4,17 @@ export function byId<T extends { readonly id: string }>(items: readonly T[]): Ma
   return new Map(items.map(item => [item.id, item]))
 }
 
+/** Like Map.groupBy(), for items that have any number of keys. */
+export function groupByEach<K, T>(
+  items: Iterable<T>,
+  keysOf: (item: T) => Iterable<K>,
+): Map<K, T[]> {
+  const groups = new Map<K, T[]>()
+  for (const item of items)
+    for (const key of keysOf(item)) if (groups.get(key)?.at(-1) !== item) addTo(groups, key, item)
+  return groups
+}
+
 /** Appends an item to the list that is stored under a key. */
 export function addTo<K, T>(lists: Map<K, T[]>, key: K, item: T): void {
   const list = lists.get(key)

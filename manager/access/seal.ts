@@ -197,26 +197,34 @@ function requireNoCopyUsed(
   const copies = sealedCopies(tx)
     .map(nameOf)
     .filter(copy => copy !== user)
-  for (const copy of copies)
-    for (const reference of references) {
-      const name = nameIfOwned(tx, copy, reference)
-      if (name !== undefined)
-        reject(what, copy, `nothing outside it can use its ${reference.kind} ${name}`)
-    }
+  if (copies.length === 0) return
+  for (const reference of references) {
+    const { copy, name } = owningCopy(tx, copies, reference) ?? {}
+    if (copy !== undefined)
+      reject(what, copy, `nothing outside it can use its ${reference.kind} ${name}`)
+  }
 }
 
-function nameIfOwned(tx: ReadTx, copy: string, reference: SpecReference): string | undefined {
+/** Returns the name of the object that is referred to, and which of the copies owns it, if any. */
+function owningCopy(
+  tx: ReadTx,
+  copies: readonly string[],
+  reference: SpecReference,
+): { readonly copy: string | undefined; readonly name: string } | undefined {
   if (reference.kind === 'stack') return undefined
   if (reference.kind === 'volume') {
     const { name } = reference
-    // A template's fixed part may be too short to tell whose volumes it gives.
-    if (name.endsWith('*') && !hasPrefix(name, copy)) return undefined
-    const isOwned = volumesNamed(tx, name).some(({ owner }) => isOfCopy(copy, owner, name))
-    return isOwned ? name : undefined
+    const volumes = volumesNamed(tx, name)
+    const copy = copies
+      // A template's fixed part may be too short to tell whose volumes it gives.
+      .filter(each => !name.endsWith('*') || hasPrefix(name, each))
+      .find(each => volumes.some(({ owner }) => isOfCopy(each, owner, name)))
+    return { copy, name }
   }
   const { kind } = reference
   const object = 'id' in reference ? tx.get(kind, reference.id) : tx.byName(kind, reference.name)[0]
-  return object && storedOwner(object as OwnedObject) === copy ? nameOf(object) : undefined
+  const owner = object && storedOwner(object as OwnedObject)
+  return object && { copy: copies.find(each => each === owner), name: nameOf(object) }
 }
 
 function isOfCopy(copy: string, owner: string, volume: string): boolean {

@@ -1,6 +1,7 @@
 // A drain interrupts a task only after the tasks on its node that depend on it have stopped.
 // @see docs/design/replacement.md#the-gate
 import { type Service, type Task, TaskState, type Wait, WaitReason } from '../../proto/index.ts'
+import { byId, groupByEach, memoized } from '../../runtime/collections.ts'
 import { migrationDeadlineMs, migrationNames } from '../../services/release/migrations.ts'
 import { nameOf } from '../../services/kinds/object-names.ts'
 import { exclusiveReason } from '../../services/task/overlap.ts'
@@ -75,10 +76,15 @@ export function dependentsAmong(
 ): readonly Service[] {
   const chain = new Set(services)
   for (const each of chain)
-    for (const other of candidates)
-      if (dependsOn(other, each) && counts(other, each)) chain.add(other)
-  return [...chain].filter(each => !services.some(({ id }) => id === each.id))
+    for (const other of byDependency(candidates).get(nameOf(each)) ?? [])
+      if (counts(other, each)) chain.add(other)
+  const own = byId(services)
+  return [...chain].filter(({ id }) => !own.has(id))
 }
+
+const byDependency = memoized((services: readonly Service[]) =>
+  groupByEach(services, ({ spec }) => spec?.rollout?.dependsOn.map(each => each.service) ?? []),
+)
 
 /** Returns the services, and all that they depend on or join, even indirectly. */
 export function withPrerequisites(tx: ReadTx, services: readonly Service[]): readonly Service[] {

@@ -37,8 +37,10 @@ export function servicesOf(tx: ReadTx, stack: string): readonly Service[] {
 
 /** Returns a stack's retained revisions, oldest first. */
 export function revisionsOf(tx: ReadTx, stackId: string): readonly Revision[] {
-  return tx.list('revision').filter(revision => revision.stackId === stackId)
+  return byStackId(tx.list('revision')).get(stackId) ?? []
 }
+
+const byStackId = memoized((all: readonly Revision[]) => Map.groupBy(all, each => each.stackId))
 
 export function newestRevisionOf(tx: ReadTx, stackName: string): Revision | undefined {
   const [stack] = tx.byName('stack', stackName)

@@ -58,7 +58,7 @@ export function overlapOf(tx: ReadTx, paths: StackPaths, volume: Volume): Overla
     const below = root !== undefined && pathBelow(each, root)
     return below ? { name: each, below } : []
   })
-  const nested = paths.volumes.flatMap(other => {
+  const nested = (directory ? paths.volumes : []).flatMap(other => {
     const inner = directoryOn(tx.byName('volume', other)[0], volume.directory?.nodeId ?? '')
     return (inner && directory && pathBelow(inner, directory)) || []
   })

@@ -1,7 +1,7 @@
 // Data may depend on the variables and secrets that it was used with, such as a database's password
 // or an encryption key. This file finds those that a restore or rollback changes. It reports only
 // their names.
-import type { Revision, SecretReference, ServiceSpec, Volume } from '../../../proto/index.ts'
+import type { SecretReference, ServiceSpec, Stack, Volume } from '../../../proto/index.ts'
 import { equal } from '../../../runtime/equal.ts'
 import { SOURCE_LABEL, STACK_LABEL } from '../../../services/compose/stack.ts'
 import { namesText } from '../../../services/format/counted.ts'
@@ -9,8 +9,10 @@ import { nameOf, specName } from '../../../services/kinds/object-names.ts'
 import { effectiveService } from '../../../services/release/rollout.ts'
 import { homeNodeIds } from './restore/state.ts'
 import { tasksUsing } from './users.ts'
+import { partsOf, revisionsOf } from '../../revisions/stacks.ts'
 import { ownerOf } from '../../state/owner.ts'
 import type { ReadTx } from '../../state/store/types.ts'
+import { perView } from '../../state/store/view.ts'
 
 const NAMED_MAX = 10
 
@@ -20,7 +22,10 @@ const NAMED_MAX = 10
  */
 export function revisionForBackup(tx: ReadTx, volume: Volume): string | undefined {
   const [stack] = tx.byName('stack', stackUsing(tx, volume))
-  if (!stack) return undefined
+  return stack && runningRevision(tx, stack)
+}
+
+const runningRevision = perView((tx, stack: Stack): string => {
   const running = runningSpecs(tx, nameOf(stack))
   const same = revisionsOf(tx, stack.id).filter(
     each => differences(tx, each.stack?.services ?? [], running).length === 0,
@@ -28,7 +33,7 @@ export function revisionForBackup(tx: ReadTx, volume: Volume): string | undefine
   // A failed release may have fallen back to the images of an earlier revision.
   const ran = same.findLast(each => equal(imagesOf(each.stack?.services ?? []), imagesOf(running)))
   return (ran ?? same.at(-1))?.id ?? `${stack.id}.0`
-}
+})
 
 function imagesOf(specs: readonly ServiceSpec[]): object {
   return Object.fromEntries(
@@ -42,12 +47,15 @@ function imagesOf(specs: readonly ServiceSpec[]): object {
 /** Whether the volume's stack has had other variables or secrets, as far as its history shows. */
 export function hasHadOtherSettings(tx: ReadTx, volume: Volume): boolean {
   const [stack] = tx.byName('stack', stackUsing(tx, volume))
-  if (!stack) return false
+  return stack !== undefined && hasOtherRevision(tx, stack)
+}
+
+const hasOtherRevision = perView((tx, stack: Stack): boolean => {
   const running = runningSpecs(tx, nameOf(stack))
   return revisionsOf(tx, stack.id).some(
     each => differences(tx, each.stack?.services ?? [], running).length > 0,
   )
-}
+})
 
 /**
  * @param volume the volume whose data is replaced
@@ -83,7 +91,7 @@ export function rollbackSettingsWarnings(
   target: readonly ServiceSpec[],
   dataRevision: number | undefined,
 ): readonly string[] {
-  const stackId = tx.byName('stack', name)[0]?.id
+  const stackId = tx.byName('stack', name)[0]?.id ?? ''
   const used =
     dataRevision === undefined
       ? runningSpecs(tx, name)
@@ -160,20 +168,15 @@ function nameInFile(spec: ServiceSpec): string {
 }
 
 function runningSpecs(tx: ReadTx, stack: string): readonly ServiceSpec[] {
-  return tx
-    .list('service')
-    .filter(({ spec, retiring }) => spec?.annotations?.labels[STACK_LABEL] === stack && !retiring)
+  return partsOf(tx, 'service', stack)
+    .filter(({ retiring }) => !retiring)
     .flatMap(each => effectiveService(each).spec ?? [])
-}
-
-function revisionsOf(tx: ReadTx, id: string | undefined): readonly Revision[] {
-  return tx.list('revision').filter(({ stackId }) => stackId === id)
 }
 
 /** An external volume does not belong to the stack that mounts it. */
 function stackUsing(tx: ReadTx, volume: Volume): string {
   const owner = ownerOf(tx, 'volume', volume)
-  if (runningSpecs(tx, owner).length > 0) return owner
+  if (partsOf(tx, 'service', owner).some(({ retiring }) => !retiring)) return owner
   const tasks = homeNodeIds(volume).flatMap(id => tasksUsing(tx, nameOf(volume), id))
   return tasks.map(({ serviceLabels }) => serviceLabels[STACK_LABEL]).find(Boolean) ?? owner
 }

@@ -1,6 +1,7 @@
 // Finds the tasks that mount a volume. The result is checked before the volume is moved or removed,
 // and is shown to users.
 import type { Node, Task } from '../../../proto/index.ts'
+import { groupByEach, memoized } from '../../../runtime/collections.ts'
 import { isDeclaredVolume } from '../../../services/data/claims.ts'
 import { mountedVolumes, serviceVolumes } from '../../../services/data/selections.ts'
 import { claimsOf } from '../../../services/data/task-claims.ts'
@@ -20,7 +21,7 @@ export function tasksUsingAny(
   volumes: readonly string[],
   nodeId: string,
 ): readonly Task[] {
-  return mounting(tx.tasksOnNode(nodeId).filter(isLive), volumes, tx.get('node', nodeId))
+  return tasksThatUsed(tx, volumes, nodeId).filter(isLive)
 }
 
 /** Like tasksUsingAny(), but includes tasks that have terminated. */
@@ -29,16 +30,19 @@ export function tasksThatUsed(
   volumes: readonly string[],
   nodeId: string,
 ): readonly Task[] {
-  return mounting(tx.tasksOnNode(nodeId), volumes, tx.get('node', nodeId))
+  const [tasks, node] = [tx.tasksOnNode(nodeId), tx.get('node', nodeId)]
+  const byVolume = (node ? usersOnNode(node) : usersWithoutNode)(tasks)
+  const groups = volumes.map(name => byVolume.get(name) ?? [])
+  if (groups.length === 1) return groups.flat()
+  const users = new Set(groups.flat())
+  return tasks.filter(task => users.has(task))
 }
 
-function mounting(
-  tasks: readonly Task[],
-  volumes: readonly string[],
-  node: Node | undefined,
-): readonly Task[] {
-  return tasks.filter(task => namesOf(task, node).some(name => volumes.includes(name)))
-}
+/** Indexes a node's tasks by volume. The store returns the same list until one of them changes. */
+const usersIndex = (node?: Node): ((tasks: readonly Task[]) => ReadonlyMap<string, Task[]>) =>
+  memoized(tasks => groupByEach(tasks, task => namesOf(task, node)))
+const usersOnNode = memoized<Node, ReturnType<typeof usersIndex>>(usersIndex)
+const usersWithoutNode = usersIndex()
 
 /** Whether the node holds data for a volume that the task mounts. */
 export function hasDataOn(tx: ReadTx, task: Task, nodeId: string): boolean {

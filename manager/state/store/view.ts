@@ -1,3 +1,4 @@
+import { memoized } from '../../../runtime/collections.ts'
 import { StatusError } from '../../../runtime/errors.ts'
 import type { Cluster, Task } from '../../../proto/index.ts'
 import type { LoadReports } from './load-reports.ts'
@@ -62,4 +63,16 @@ export class View implements ReadTx {
   protected ids(kind: Kind): Iterable<string> {
     return this.tables.of(kind).ids()
   }
+}
+
+/**
+ * Caches a function's results for the duration of one Store.view(). A transaction gets no cache,
+ * because its state changes and its reads may be tracked.
+ */
+export function perView<K, V>(compute: (tx: ReadTx, key: K) => V): (tx: ReadTx, key: K) => V {
+  const cacheOf = memoized<ReadTx, Map<K, V>>(() => new Map())
+  return (tx, key) =>
+    tx.writeCount === undefined && tx instanceof View
+      ? cacheOf(tx).getOrInsertComputed(key, () => compute(tx, key))
+      : compute(tx, key)
 }

@@ -66,9 +66,9 @@ function waitsForTurn(draft: PlanDraft, extraMs = 0): boolean {
  * one after another. Returns undefined if they have no task left that can be waited for.
  */
 export function dependentsStopMs(tx: ReadTx, service: Service): number | undefined {
-  const stopped = tx.list('service').filter(other => other.stopped && other.id !== service.id)
+  const isStopped = (other: Service): boolean => other.stopped === true && other.id !== service.id
   let [totalMs, isLive] = [0, false]
-  for (const { id, spec } of dependentsAmong(stopped, [service])) {
+  for (const { id, spec } of dependentsAmong(tx.list('service'), [service], isStopped)) {
     const tasks = tx.tasksOfService(id)
     isLive ||= tasks.some(task => isActive(task) || isVacating(task, tx.get('node', task.nodeId)))
     totalMs += tasks

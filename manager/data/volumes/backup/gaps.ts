@@ -1,6 +1,7 @@
 // A backup reads one volume, so it lacks whatever a container mounts inside that volume's target.
 // An image's VOLUME does that without appearing in the compose file.
 import type { Service, Task, Volume } from '../../../../proto/index.ts'
+import { groupByEach, memoized } from '../../../../runtime/collections.ts'
 import { shellQuote } from '../../../../runtime/text.ts'
 import { claimsOfSpec, type DataClaim, isDeclaredVolume } from '../../../../services/data/claims.ts'
 import { claimsOf, withAnonymousClaims } from '../../../../services/data/task-claims.ts'
@@ -24,6 +25,15 @@ interface MountUser {
   readonly claims: readonly DataClaim[]
 }
 
+/** Stands for any host path, because a volume's directory contains those below it. */
+const HOST_PATH = '/'
+
+const byClaim = memoized((tasks: readonly Task[]) =>
+  groupByEach(tasks, task =>
+    claimsOf(task).map(({ kind, name }) => (kind === 'path' ? HOST_PATH : name)),
+  ),
+)
+
 /** Returns the gaps in the containers that use the volume now, or will when their stack starts. */
 export function backupGaps(tx: ReadTx, volume: Volume): readonly BackupGap[] {
   if (!volume.backup) return []
@@ -33,7 +43,11 @@ export function backupGaps(tx: ReadTx, volume: Volume): readonly BackupGap[] {
       : !isJobTask(task) &&
         !task.oneOffSource &&
         (isDesired(task) || Boolean(task.leaving?.suspended && isOfStopped(tx, task)))
-  const users = homeNodeIds(volume).flatMap(id => tx.tasksOnNode(id).filter(isCurrent).map(ofTask))
+  const keys = [nameOf(volume), ...(volume.directory ? [HOST_PATH] : [])]
+  const users = homeNodeIds(volume)
+    .flatMap(id => keys.flatMap(key => byClaim(tx.tasksOnNode(id)).get(key) ?? []))
+    .filter(isCurrent)
+    .map(ofTask)
   const gaps = users.flatMap(user => gapsOf(tx, volume, user))
   return [...new Map(gaps.map(gap => [gap.omitted, gap])).values()]
 }

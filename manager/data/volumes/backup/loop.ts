@@ -93,7 +93,9 @@ export function volumeBackups(
 
   const plan = async (writer: LoopWriter): Promise<OperationPlan<SetSummary>> => {
     const nowMs = clock.now()
-    for (const each of configured()) await schedule(writer, each, nowMs)
+    const members = configured()
+    const due = store.view(tx => members.filter(each => planned(tx, each, nowMs)))
+    for (const each of due) await schedule(writer, each, nowMs)
     // A backup that this pass does not list is cancelled.
     const cancelled = new Set(postponed)
     postponed.clear()
@@ -171,17 +173,17 @@ export function volumeBackups(
     return wanted
   }
 
-  /** Records that a backup is due or overdue. */
+  /** Returns the member's next state, if its backup has become due or overdue. */
+  const planned = (tx: ReadTx, member: SetMember, nowMs: number): VolumeBackup | undefined => {
+    const stored = storedRun(tx, member)
+    if (!stored) return undefined
+    const [isOverdue, isWaiting] = [isLate(stored, nowMs), isStackWaiting(stored.backup, tx)]
+    return plannedBackup(stored.backup, isOverdue, nowMs, () => newId(random), isWaiting)
+  }
+
   const schedule = async (writer: LoopWriter, member: SetMember, nowMs: number): Promise<void> => {
-    const planned = (tx: ReadTx): VolumeBackup | undefined => {
-      const stored = storedRun(tx, member)
-      if (!stored) return undefined
-      const [isOverdue, isWaiting] = [isLate(stored, nowMs), isStackWaiting(stored.backup, tx)]
-      return plannedBackup(stored.backup, isOverdue, nowMs, () => newId(random), isWaiting)
-    }
-    if (!store.view(planned)) return
     const after = await writer.one({ kind: 'volume', id: member.id }, tx => {
-      const backup = planned(tx)
+      const backup = planned(tx, member, nowMs)
       if (backup) updateRun(tx, member, () => backup)
       return backup
     })

@@ -1,6 +1,7 @@
 // Determines when tasks have been healthy for long enough to prove that the data of a restore or
 // move works.
 import { type Service, type Task, TaskState, type Volume } from '../../../../proto/index.ts'
+import { groupByEach, memoized } from '../../../../runtime/collections.ts'
 import { serviceVolumes } from '../../../../services/data/selections.ts'
 import { isJob, desiredReplicas } from '../../../../services/service/service.ts'
 import {
@@ -78,12 +79,17 @@ function healthyProcesses(tx: ReadTx, volume: Volume, nodeId: string): string {
     .join()
 }
 
+const byVolume = memoized((services: readonly Service[]) =>
+  groupByEach(services, ({ spec, keptVolumes }) => [
+    ...serviceVolumes(spec),
+    ...(keptVolumes?.slots.flatMap(({ volumes }) => Object.values(volumes)) ?? []),
+  ]),
+)
+
 /** Returns the services that mount the volume, and are neither stopped nor scripts that are done. */
 function expectedServices(tx: ReadTx, name: string): readonly Service[] {
-  return tx.list('service').filter(({ id, spec, stopped, keptVolumes }) => {
+  return (byVolume(tx.list('service')).get(name) ?? []).filter(({ id, spec, stopped }) => {
     if (!spec || stopped || isJob(spec) || desiredReplicas(spec) === 0) return false
-    const isKept = keptVolumes?.slots.some(({ volumes }) => Object.values(volumes).includes(name))
-    if (!isKept && !serviceVolumes(spec).includes(name)) return false
     const newest = tx.tasksOfService(id).toSorted((a, b) => b.createdOrder - a.createdOrder)[0]
     return !newest || !hasCompleted(newest)
   })

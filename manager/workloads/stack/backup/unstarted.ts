@@ -28,6 +28,7 @@ import { isRemote } from '../../../../services/data/volume-driver.ts'
 import { hasFallenBack } from '../../../../services/release/working-revision.ts'
 import type { BackupGap } from '../../../../services/status/backups.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
+import { perView } from '../../../state/store/view.ts'
 import { partsOf, revisionsOf } from '../../../revisions/stacks.ts'
 import { adoptablePaths } from '../paths/adopt.ts'
 import { recordedLocations } from '../paths/known-locations.ts'
@@ -42,11 +43,17 @@ const WAIT_MS = 600_000
  */
 export function awaitsStackData(tx: ReadTx, backup: VolumeBackup, nowMs: number): boolean {
   const [stack] = backup.stackSet ? tx.byName('stack', backup.stackSet.stack) : []
-  if (!stack || nowMs >= waitEndMs(tx, stack, backup)) return false
+  return stack !== undefined && nowMs < waitEndMs(tx, stack, backup) && lacksData(tx, stack)
+}
+
+const dataOf = perView(backedUpData)
+
+/** Each volume of the stack has the same result. */
+const lacksData = perView((tx, stack: Stack): boolean => {
   if (unstartedServices(tx, stack).length > 0) return true
   if (hasPathWithoutVolume(tx, nameOf(stack))) return true
-  return backedUpData(tx, stack).volumes.some(({ volume }) => !membershipOf(volume))
-}
+  return dataOf(tx, stack).volumes.some(({ volume }) => !membershipOf(volume))
+})
 
 /** Returns the data that backups no longer wait for. Only one volume of the stack reports it. */
 export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readonly BackupGap[] {
@@ -55,7 +62,7 @@ export function unstartedGaps(tx: ReadTx, volume: Volume, nowMs: number): readon
   if (!backup || !stack || nowMs < deployedAtMs(tx, stack) + waitMs(backup)) return []
   const services = unstartedServices(tx, stack)
   if (services.length === 0) return []
-  const { volumes, omitted } = backedUpData(tx, stack)
+  const { volumes, omitted } = dataOf(tx, stack)
   const members = volumes.filter(each => membershipOf(each.volume))
   if (members[0]?.volume.id !== volume.id) return []
   const settled = new Set([
@@ -108,8 +115,8 @@ const deployedAtMs = (tx: ReadTx, stack: Stack): number =>
   revisionsOf(tx, stack.id).at(-1)?.atMs ?? 0
 
 /** Returns the services of which a replica has never run with all of its present mounts. */
-function unstartedServices(tx: ReadTx, stack: Stack): readonly Service[] {
-  return partsOf(tx, 'service', nameOf(stack)).filter(service => {
+const unstartedServices = perView((tx, stack: Stack): readonly Service[] =>
+  partsOf(tx, 'service', nameOf(stack)).filter(service => {
     const { id, spec, oneOff, rollout, stopped, retiring, scaling } = service
     if (!spec || oneOff || rollout?.hookOf || stopped || retiring) return false
     if (isJob(spec) || desiredReplicas(spec, scaling) === 0) return false
@@ -119,8 +126,8 @@ function unstartedServices(tx: ReadTx, stack: Stack): readonly Service[] {
     )
     const isNew = (task: Task): boolean => !started.some(each => isSameSlot(each, task))
     return started.length === 0 || tasks.filter(isDesired).some(isNew)
-  })
-}
+  }),
+)
 
 function hasRunWith(task: Task, mounts: readonly Mount[]): boolean {
   const state = observedState(task)
