@@ -1,4 +1,4 @@
-// npm run bench -- console [--only manager|page]
+// npm run bench -- console [--only manager|page|growth]
 // Measures the cost of open console pages in a cluster with 100 nodes and 2,000 tasks. The manager,
 // the agent sessions and the Chromium pages are real. Docker is replaced by a fake engine that
 // responds immediately.
@@ -9,6 +9,7 @@ import { Lab } from '../lab/lab.ts'
 import { openBrowser } from '../web/browser.ts'
 import { portOf, serveHarbour } from '../web/served.ts'
 import { LargeCluster, longestTaskMs } from '../web/large.ts'
+import { pageGrowth } from './console-growth.ts'
 import { Crowd, runningOf } from './fleet/crowd.ts'
 import { networkSpec, serviceSpec, type Size } from './fleet/size.ts'
 import { usageOf } from './fleet/usage.ts'
@@ -53,12 +54,14 @@ export const consoleBenchmark: Benchmark = async ({ rounds, seconds, only, log }
   const add = (to: Map<Screen, number[]>, found: ReadonlyMap<Screen, number>): void => {
     for (const [name, value] of found) to.get(name)?.push(value)
   }
+  const has = (part: string): boolean => only === undefined || only === part
   for (let round = 1; round <= rounds; round++) {
     log(`round ${round} of ${rounds}`)
-    if (only !== 'manager') add(tasks, await longestTasks(log))
-    if (only !== 'page') add(shares, await managersShare(seconds, log))
+    if (has('page')) add(tasks, await longestTasks(log))
+    if (has('manager')) add(shares, await managersShare(seconds, log))
   }
   return [
+    ...(has('growth') ? await pageGrowth(log) : []),
     ...[...shares].map(([name, skein]) => ({
       what: `a manager’s CPU time for an open page at rest: ${name}`,
       unit: '%' as const,

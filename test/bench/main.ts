@@ -19,6 +19,7 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<Benchmark>>> = {
   fleet: async () => (await import('./fleet.ts')).fleetBenchmark,
   failover: async () => (await import('./failover.ts')).failoverBenchmark,
   footprint: async () => (await import('./footprint.ts')).footprintBenchmark,
+  growth: async () => (await import('./growth.ts')).growthBenchmark,
   git: async () => (await import('./git.ts')).gitBenchmark,
   ingress: async () => (await import('./ingress.ts')).ingressBenchmark,
   saturation: async () => (await import('./saturation.ts')).saturationBenchmark,

@@ -8,6 +8,7 @@ import { accessHandlers } from '../../manager/access/handlers.ts'
 import { controlHandlers } from '../../manager/api/control.ts'
 import { make } from '../../proto/codec.ts'
 import { type Task, TaskState, v1 } from '../../proto/index.ts'
+import type { ResponseStream } from '../../proto/service.ts'
 import { systemClock } from '../../runtime/clock.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
@@ -21,6 +22,8 @@ const STATES = [TaskState.PREPARING, TaskState.STARTING, TaskState.RUNNING, Task
 
 export class LargeCluster {
   readonly site: ReturnType<typeof consoleSite>
+  /** Called when a page asks for logs. */
+  onLogs: (outlet: ResponseStream<unknown>) => void = outlet => outlet.end()
   readonly #random = seededRandom(1)
   readonly #store = createMemoryStore({
     clock: systemClock,
@@ -54,8 +57,8 @@ export class LargeCluster {
         method === 'listAudit'
           ? make(v1.ListAuditResponse, {})
           : (service === 'Access' ? access : control)[method]?.(request, caller),
-      stream: (_service, method, request, outlet, caller) =>
-        control[method]?.(request, outlet, caller),
+      stream: (service, method, request, outlet, caller) =>
+        service === 'Logs' ? this.onLogs(outlet) : control[method]?.(request, outlet, caller),
       docker: async () => ({ status: 200, json: [] }),
     }
     this.site = consoleSite({

@@ -37,7 +37,8 @@ export class Clients {
 
   constructor(cluster: SimulatedCluster) {
     this.#cluster = cluster
-    const { control, watch } = cluster.api
+    const { control } = cluster.api
+    const watch = cluster.api.watch.bind(cluster.api)
     const recording = callsOf('Control', method => async request => {
       const response: unknown = await Reflect.get(control, method.key)(request)
       this.calls.push({ method, response })
@@ -65,7 +66,8 @@ export class Clients {
     return async () => {
       const { exit, output } = await cluster.skein(...line.split(' '))
       // `status` has its own exit code for warnings.
-      if (exit !== 0 && line !== 'status') throw new Error(`skein ${line} exited with ${exit}: ${output.slice(-1_000)}`)
+      if (exit !== 0 && line !== 'status')
+        throw new Error(`skein ${line} exited with ${exit}: ${output.slice(-1_000)}`)
     }
   }
 
@@ -108,7 +110,8 @@ export class Clients {
       unary: (_service, method, request) => Reflect.get(api.control, method)(request),
     }
     // The jobs run in this process, so that their CPU time is included.
-    const run = (job: string, ...args: unknown[]): unknown => Reflect.get(DOCUMENT_JOBS, job)(...args)
+    const run = (job: string, ...args: unknown[]): unknown =>
+      Reflect.get(DOCUMENT_JOBS, job)(...args)
     const routes = routesOf({
       calls: calls as UserCalls,
       clock,
