@@ -248,7 +248,7 @@ t.test('a stack’s log opens at the newest line, and stays where the user scrol
   const gap =
     "(log => log.scrollHeight - log.scrollTop - log.clientHeight)(document.querySelector('.log'))"
   const moreLines = async (): Promise<void> => {
-    const rows = page.locator('.log > *')
+    const rows = page.locator('.log > * > *')
     await rows.nth((await rows.count()) + 4).waitFor({ state: 'attached' })
   }
   await page.goto(`http://${host}/#/stacks/shop`)

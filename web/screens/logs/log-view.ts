@@ -7,20 +7,27 @@ import { foldedFields } from './log-fields.ts'
 
 /** Maximum number of lines on the page. The oldest are dropped first. */
 export const LINES_MAX = 5_000
+/** Rows are grouped in blocks, so that the browser skips those off screen with one check each. */
+const BLOCK_ROWS = 100
 /** The view auto-scrolls while the scroll position is within this distance of the bottom. */
 const NEAR_PX = 40
 /** The number of frames without movement after which the rows' heights are final. */
 const SETTLE_FRAMES = 3
 /** The number of CSS classes (`hue0`, `hue1`, ...) that colour task names. */
 const HUES = 7
+/** Shared, because toLocaleString() builds a formatter for each call. */
+const DATE_AND_TIME = new Intl.DateTimeFormat(undefined, {
+  dateStyle: 'medium',
+  timeStyle: 'medium',
+})
 
 export class LogView {
   /** Whether lines have been dropped because of LINES_MAX. */
   isTruncated = false
   readonly #list: HTMLElement
   readonly #nameOf: (taskId: string) => string
-  /** The timestamp of each row, in display order. */
-  readonly #times: number[] = []
+  /** In display order. The DOM's list of children is slow to index after each insertion. */
+  readonly #rows: { readonly time: number; readonly element: HTMLElement }[] = []
   /** Colour indexes by task name. */
   readonly #hues = new Map<string, number>()
   /** The single expandable line that can be reached with the Tab key. */
@@ -54,17 +61,20 @@ export class LogView {
 
   clear(): void {
     this.#list.replaceChildren()
-    this.#times.length = 0
+    this.#rows.length = 0
   }
 
   /** Inserts lines in timestamp order, which may differ from their arrival order. */
   add(lines: readonly LogLine[]): void {
     for (const line of lines) this.#insert(line[0] + line[1] / 1e6, this.#row(line))
-    const excess = this.#times.length - LINES_MAX
+    const excess = this.#rows.length - LINES_MAX
     if (excess > 0) {
       this.isTruncated = true
-      this.#times.splice(0, excess)
-      for (let n = 0; n < excess; n++) this.#list.firstElementChild?.remove()
+      for (const { element } of this.#rows.splice(0, excess)) {
+        const block = element.parentElement
+        element.remove()
+        if (!block?.firstChild) block?.remove()
+      }
     }
     this.#keepAtEnd()
   }
@@ -79,7 +89,7 @@ export class LogView {
   }
 
   /**
-   * A row has an estimated height until it has been displayed, so scrolling to the end moves the
+   * A block has an estimated height until it has been displayed, so scrolling to the end moves the
    * end if lines wrap. Repeat it until the height has settled.
    */
   #keepAtEnd(frames = SETTLE_FRAMES): void {
@@ -94,11 +104,22 @@ export class LogView {
     })
   }
 
-  #insert(time: number, row: HTMLElement): void {
-    let at = this.#times.length
-    while (at > 0 && (this.#times[at - 1] ?? 0) > time) at--
-    this.#list.insertBefore(row, this.#list.children[at] ?? null)
-    this.#times.splice(at, 0, time)
+  #insert(time: number, element: HTMLElement): void {
+    const at = this.#rows.findLastIndex(row => row.time <= time) + 1
+    const next = this.#rows[at]?.element
+    this.#rows.splice(at, 0, { time, element })
+    const block = next?.parentElement ?? this.#lastBlock()
+    block.insertBefore(element, next ?? null)
+    if (block.childElementCount < 2 * BLOCK_ROWS) return
+    const rest = document.createElement('div')
+    rest.append(...[...block.children].slice(BLOCK_ROWS))
+    block.after(rest)
+  }
+
+  #lastBlock(): Element {
+    const last = this.#list.lastElementChild
+    if (last && last.childElementCount < BLOCK_ROWS) return last
+    return this.#list.appendChild(document.createElement('div'))
   }
 
   #row([timeMs, , taskId, isError, text, taskName]: LogLine): HTMLElement {
@@ -133,8 +154,8 @@ function timeOf(timeMs: number): HTMLElement {
   const at = new Date(timeMs)
   const time = document.createElement('time')
   time.dateTime = at.toISOString()
-  time.title = at.toLocaleString()
-  time.textContent = at.toLocaleTimeString('en-GB')
+  time.title = DATE_AND_TIME.format(at)
+  time.textContent = at.toTimeString().slice(0, 8)
   return time
 }
 
