@@ -12,6 +12,16 @@ interface StoredService {
   readonly Spec: { TaskTemplate: { ContainerSpec: { Labels?: object } } }
 }
 
+/** Makes the hosts the managers of a new swarm. */
+export async function formSwarm([first, ...others]: readonly [Host, ...Host[]]): Promise<void> {
+  const at = (host: Host): string => `${host.address}:${PORT}`
+  const own = (host: Host): string[] => ['--listen-addr', at(host), '--advertise-addr', at(host)]
+  await first.docker('swarm', 'init', ...own(first))
+  const token = await first.docker('swarm', 'join-token', '-q', 'manager')
+  for (const host of others)
+    await host.docker('swarm', 'join', '--token', token, ...own(host), at(first))
+}
+
 /** Runs Docker Swarm on the lab's engines. Requires a lab with live-restore disabled. */
 export function dockerSwarm(): System {
   let hosts: readonly Host[] = []
@@ -33,18 +43,7 @@ export function dockerSwarm(): System {
 
     async up(lab: Lab) {
       hosts = lab.hosts
-      const [first, ...others] = hosts
-      const at = (host: Host): string => `${host.address}:${PORT}`
-      const own = (host: Host): string[] => [
-        '--listen-addr',
-        at(host),
-        '--advertise-addr',
-        at(host),
-      ]
-      await first?.docker('swarm', 'init', ...own(manager()))
-      const token = await manager().docker('swarm', 'join-token', '-q', 'manager')
-      for (const host of others)
-        await host.docker('swarm', 'join', '--token', token, ...own(host), at(manager()))
+      await formSwarm([manager(), ...hosts.slice(1)])
     },
 
     async create(service, replicas, { network, constraints = [] } = {}) {
