@@ -70,7 +70,9 @@ bundle('cli', ['launch.ts'], script('main'))
 const { buildCliBundles } = await import('./cli-bundles.ts')
 await buildCliBundles({ ...optionsFor('cli', ['main.ts']), ...script() })
 writeFileSync(join(root, 'dist', 'cli', 'package.json'), '{ "type": "commonjs" }\n')
-bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'])
+bundle('daemon', ['main.ts', 'repair.ts', 'doctor.ts', 'documents.ts', 'read-backup.ts', 'read-repository.ts'], {
+  alias: { ...alias, 'node:http': join(root, 'deploy', 'node-http.cjs') },
+})
 bundle('daemon', ['copy-files.ts'], { ...script('copy-files'), outExtension: { '.js': '.cjs' } })
 // Each program that outlives the daemon is one file, which the daemon can keep open or copy.
 bundle('daemon', ['check-passwords.ts'], { splitting: false })
