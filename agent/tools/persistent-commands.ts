@@ -14,6 +14,11 @@ import { PersistentProcess } from './persistent-process.ts'
  * The process is restarted after this many inputs, because nft retains every input line in memory.
  */
 const INPUTS_MAX = 1_000
+/**
+ * An unused process exits after this time, because each `nft` holds 3 to 6 MiB. The tools that
+ * list the kernel's state every minute stay, since starting them again would cost more.
+ */
+export const IDLE_MS = 75_000
 
 interface Tool {
   readonly argv: readonly string[]
@@ -127,11 +132,14 @@ export class PersistentCommands implements Commands {
     const tool = this.#ready.get(name) ?? new PersistentTool(kind, this.#launcher)
     if (tool.isBusy) return this.#commands.run(argv, input, timeoutMs)
     this.#ready.set(name, tool)
+    tool.cancelExit?.()
     try {
       const result = await tool.send(input, this.#clock, timeoutMs)
       // Restart the tool after an error, which may have been caused by its device cache. That cache
       // becomes stale when devices are recreated.
       if (result.code !== 0 || tool.inputs >= INPUTS_MAX) this.#end(name)
+      else if (this.#ready.get(name) === tool)
+        tool.cancelExit = this.#clock.after(IDLE_MS, () => this.#end(name))
       return result
     } catch (error) {
       this.#end(name)
@@ -156,6 +164,8 @@ class PersistentTool {
   readonly #process: PersistentProcess
   inputs = 0
   isBusy = false
+  /** Cancels the timer that ends the idle process. */
+  cancelExit: (() => void) | undefined
 
   constructor(tool: Tool, launcher: readonly string[]) {
     this.#tool = tool
@@ -183,6 +193,7 @@ class PersistentTool {
   }
 
   end(): void {
+    this.cancelExit?.()
     this.#process.end()
   }
 }

@@ -58,3 +58,4 @@ console.log(
     others: others.stdout.trim(),
   }),
 )
+standing.close()
