@@ -25,7 +25,7 @@ export function readSockets(
   pid: number,
   udpNames?: readonly string[],
 ): BoundSockets | undefined {
-  const udp = readTable(files, `/proc/${pid}/net/udp`, UNCONNECTED)
+  const udp = readTable(files, pid, 'udp', UNCONNECTED)
   if (!udp) return undefined
   const tcp = udpNames ? undefined : readListeners(files, pid)
   const isListeningPort = (port: number): boolean =>
@@ -39,13 +39,22 @@ export function readSockets(
 
 /** Returns undefined if the socket table of the process cannot be read. */
 export function readListeners(files: KernelFiles, pid: number): Listeners | undefined {
-  return readTable(files, `/proc/${pid}/net/tcp`, LISTENING)
+  return readTable(files, pid, 'tcp', LISTENING)
 }
 
-function readTable(files: KernelFiles, path: string, row: RegExp): Listeners | undefined {
+function readTable(
+  files: KernelFiles,
+  pid: number,
+  protocol: 'tcp' | 'udp',
+  row: RegExp,
+): Listeners | undefined {
+  const path = `/proc/${pid}/net/${protocol}`
   const ipv4 = files.read(path)
   if (ipv4 === undefined) return undefined
-  const table = `${ipv4}\n${files.read(`${path}6`) ?? ''}`
+  // Even for an empty table, the kernel scans all of the host's buckets, which takes milliseconds.
+  const counts = files.read(`/proc/${pid}/net/sockstat6`) ?? ''
+  const hasIpv6 = !counts.includes(`${protocol.toUpperCase()}6: inuse 0\n`)
+  const table = `${ipv4}\n${(hasIpv6 && files.read(`${path}6`)) || ''}`
   const [open, local] = [new Set<number>(), new Set<number>()]
   for (const [, address = '', port = ''] of table.matchAll(row)) {
     const ports = LOOPBACK.test(address) ? local : open
