@@ -158,7 +158,7 @@ export class Agent {
         ...deps,
         name: 'measure usage',
         pass: () => usage.sample(),
-        everyMs: SAMPLE_MS,
+        tickMs: SAMPLE_MS,
       })
     this.#streams = new StreamServer({
       ...deps,
@@ -198,7 +198,7 @@ export class Agent {
       ...deps,
       name: 'check the node',
       pass: () => this.#checkReadiness(),
-      everyMs: ABILITY_MS,
+      tickMs: ABILITY_MS,
     })
     this.#ackLoop = new Loop({
       ...deps,
@@ -377,7 +377,8 @@ export class Agent {
       this.#send({ message: 'applied', applied: { revision } })
       this.#acked = revision
     }
-    this.#ackLoop.triggerIn(behind ? ACK_BUSY_MS : ACK_IDLE_MS)
+    if (behind) this.#ackLoop.triggerIn(ACK_BUSY_MS)
+    else this.#ackLoop.triggerOnTick(ACK_IDLE_MS)
   }
 
   async #checkReadiness(): Promise<void> {

@@ -66,7 +66,7 @@ export class Describer {
     this.#deps = deps
     const source = (name: string, load: () => Promise<unknown>): Source => {
       const read = (): Promise<void> => load().then(() => this.#update())
-      const loop = new Loop({ ...deps, name: `describe ${name}`, pass: read, everyMs: DESCRIBE_MS })
+      const loop = new Loop({ ...deps, name: `describe ${name}`, pass: read, tickMs: DESCRIBE_MS })
       return { name, read, loop }
     }
     this.#sources = [
@@ -90,7 +90,7 @@ export class Describer {
       this.#sources.map(async ({ name, read, loop }) => {
         try {
           await withTimeout(clock, FIRST_MS, `reading ${name} information`, read())
-          loop.triggerIn(DESCRIBE_MS)
+          loop.triggerOnTick(DESCRIBE_MS)
         } catch (error) {
           log.error(`failed to read ${name} information`, { error: messageOf(error) })
           loop.trigger()

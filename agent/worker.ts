@@ -95,7 +95,7 @@ export class Worker {
       ...deps,
       name: 'container reconcile',
       pass: () => this.#reconcile(),
-      everyMs: RECONCILE_MS,
+      tickMs: RECONCILE_MS,
     })
     this.#strays = new StrayContainers(deps)
     this.tables = new TableKeeper(deps)

@@ -4,6 +4,7 @@ import { Backoff } from './backoff.ts'
 import { Cadence, type Debounce, type Cooldown } from './cadence.ts'
 import { messageOf } from './errors.ts'
 import type { Random } from './random.ts'
+import { untilTick } from './tick.ts'
 
 /** The dependencies of a control loop, which most other components need too. */
 export interface LoopContext {
@@ -23,10 +24,13 @@ export interface LoopOptions extends LoopContext {
    * Delay after the first trigger, so that a burst of triggers causes only one pass. Defaults to 0.
    */
   readonly debounceMs?: number
-  /**
-   * Interval at which passes run even without a trigger. By default, there are no periodic passes.
-   */
+  /** Time after a pass at which the next one runs even without a trigger. By default, never. */
   readonly everyMs?: number
+  /**
+   * Runs a pass on every tick of this period (see tick.ts). Prefer it to `everyMs` for periods
+   * under a minute. Two passes may be less than a period apart.
+   */
+  readonly tickMs?: number
   /** Cooldown between a pass and the next pass requested by trigger(). Disabled by default. */
   readonly rest?: Cooldown
   /** Called after each pass. Returns the debounce settings for subsequent calls to trigger(). */
@@ -47,6 +51,8 @@ export class Loop {
    */
   #triggeredMs = Infinity
   #plannedMs = Infinity
+  /** The period on whose next tick the running pass wants to be repeated. */
+  #tickMs: number | undefined
   #lastPass: Promise<void> | undefined
   #isRunning = false
   #stopped = false
@@ -68,6 +74,12 @@ export class Loop {
   triggerIn(delayMs: number): void {
     this.#plannedMs = Math.min(this.#plannedMs, this.#fromNow(delayMs))
     this.#schedule()
+  }
+
+  /** Requests a pass on the next tick of `periodMs`, unless a pass is due earlier. */
+  triggerOnTick(periodMs: number): void {
+    if (this.#isRunning) this.#tickMs = Math.min(this.#tickMs ?? Infinity, periodMs)
+    else this.triggerIn(untilTick(this.#options.clock, periodMs))
   }
 
   /** Stops the loop. Resolves when any running pass has finished. */
@@ -112,9 +124,11 @@ export class Loop {
     let nextMs = everyMs
     this.#isRunning = true
     this.#triggeredMs = this.#plannedMs = Infinity
+    this.#tickMs = this.#options.tickMs
     try {
       await this.#options.pass()
       this.#backoff.reset()
+      if (this.#tickMs) nextMs = Math.min(nextMs, untilTick(clock, this.#tickMs))
     } catch (error) {
       nextMs = this.#backoff.nextMs()
       if (!this.#stopped) log.warn(`${name}: pass failed, will retry`, { error: messageOf(error) })

@@ -73,7 +73,7 @@ export class DiskKeeper {
       ...deps,
       name: 'measure disk',
       pass: measure,
-      everyMs: MEASURE_MS,
+      tickMs: MEASURE_MS,
     })
     this.#collecting = new Loop({ ...deps, name: 'free disk space', pass: () => this.#pass() })
   }
@@ -136,7 +136,7 @@ export class DiskKeeper {
     }
     if (settings.gcHighPercent === 100 || clock.monotonic() - this.#pausedAtMs < this.#pauseMs)
       return
-    const disks = await this.#measure()
+    const disks = this.#disks
     const isHigh = disks.some(disk => isUsedAbove(settings.gcHighPercent, disk, settings))
     if (isHigh || this.#ranOutOfSpace || this.#pressure !== '') await this.#collect(disks)
   }

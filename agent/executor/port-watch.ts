@@ -2,6 +2,7 @@
 import { type Listeners, type Task, TaskState } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { KernelFiles } from '../../runtime/kernel-files.ts'
+import { untilTick } from '../../runtime/tick.ts'
 import { closedPortsText, publishedTcpPorts, routedPorts } from '../../services/task/listening.ts'
 import { isStandalone, observedState } from '../../services/task/task.ts'
 import { connectionsOf } from '../usage/connections.ts'
@@ -97,7 +98,7 @@ export class PortWatch {
       recheckInMs: Math.min(
         seen.recheckInMs ?? Infinity,
         this.#isReady && closed.length === 0 ? Infinity : backoffMs(ageMs),
-        this.#isReady ? RUNNING_POLL_MS : STARTING_POLL_MS,
+        this.#isReady ? untilTick(this.#deps.clock, RUNNING_POLL_MS) : STARTING_POLL_MS,
       ),
       portError: isError ? closedPortsText(closed, listeners) : '',
       ...(!this.#isReady && { portWait: isOverdue ? 'not-listening' : 'awaiting-port' }),

@@ -82,9 +82,9 @@ export class MemoryKeeper {
       name: 'watch memory',
       pass,
       debounceMs: DEBOUNCE_MS,
-      everyMs: SAMPLE_MS,
+      tickMs: SAMPLE_MS,
     })
-    this.#loop.triggerIn(SAMPLE_MS)
+    this.#loop.triggerOnTick(SAMPLE_MS)
   }
 
   /** Null unless memory ran out within REPORT_MS. */
@@ -330,7 +330,9 @@ export class MemoryKeeper {
     const leftBytes = totalBytes - usedBytes + freeSwapBytes
     const isLow = leftBytes < Math.min(LOW_SHARE * totalBytes, LOW_MAX_BYTES)
     this.#lowSinceMs = isLow ? (this.#lowSinceMs ?? clock.monotonic()) : undefined
-    return clock.monotonic() - (this.#lowSinceMs ?? Infinity) >= LOW_MS
+    const dueInMs = (this.#lowSinceMs ?? Infinity) + LOW_MS - clock.monotonic()
+    if (dueInMs > 0) this.#loop.triggerIn(dueInMs)
+    return dueInMs <= 0
   }
 
   /** Adds what the victims used to what is in use now. */

@@ -1,6 +1,7 @@
 import pLimit from 'p-limit'
 import { messageOf } from '../../runtime/errors.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import { hasTicked } from '../../runtime/tick.ts'
 import type { Commands } from '../tools/commands.ts'
 import { inNamespace } from './containers/namespace.ts'
 import type { NetworkEngine } from './engine-network.ts'
@@ -66,9 +67,10 @@ export class ContainerRoutes {
       .flatMap(network => jobsOf(state, network))
     const keys = new Set(jobs.map(({ key }) => key))
     for (const key of this.#verifiedAt.keys()) if (!keys.has(key)) this.#verifiedAt.delete(key)
-    const nowMs = this.#deps.clock.monotonic()
-    const due = jobs.filter(
-      ({ key }) => nowMs - (this.#verifiedAt.get(key) ?? -Infinity) >= RECHECK_INTERVAL_MS,
+    const { clock } = this.#deps
+    const nowMs = clock.monotonic()
+    const due = jobs.filter(({ key }) =>
+      hasTicked(clock, RECHECK_INTERVAL_MS, this.#verifiedAt.get(key) ?? -Infinity),
     )
     const repaired: string[] = []
     const problems: string[] = []

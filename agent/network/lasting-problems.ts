@@ -26,4 +26,10 @@ export class LastingProblems {
       .map(([message]) => ({ message: message.slice(0, CHARACTERS_MAX), port: '', hostIp: '' }))
     return [...ports.slice(0, PROBLEMS_MAX), ...lasting.slice(0, PROBLEMS_MAX)]
   }
+
+  /** Returns the time until select() would report another of the current problems. */
+  dueInMs(nowMs: number): number {
+    const leftMs = this.#sinceMs.values().map(sinceMs => sinceMs + LASTING_MS - nowMs)
+    return Math.min(...leftMs.filter(ms => ms > 0))
+  }
 }

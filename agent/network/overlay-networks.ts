@@ -116,7 +116,7 @@ export class OverlayNetworks implements NodeNetworks {
       ...deps,
       name: 'network',
       debounceMs: DEBOUNCE_MS,
-      everyMs: DRIFT_CHECK_MS,
+      tickMs: DRIFT_CHECK_MS,
       pass: () => this.#runPass(),
     })
     this.#stranded = new StrandedConnections(deps)
@@ -133,7 +133,7 @@ export class OverlayNetworks implements NodeNetworks {
     this.#firewallLoop = new Loop({
       ...deps,
       name: 'host firewall',
-      everyMs: DRIFT_CHECK_MS,
+      tickMs: DRIFT_CHECK_MS,
       pass: () => this.#amendHostFirewall(),
     })
   }
@@ -327,11 +327,13 @@ export class OverlayNetworks implements NodeNetworks {
     const { problems } = this.applied()
     // Broken links are reported as unreachable peers.
     const ofLinks = this.#links.problems()
+    const nowMs = this.#deps.clock.monotonic()
     const lasting = this.#lasting.select(
       problems.filter(problem => !ofLinks.includes(problem)),
       this.#done?.result.portProblems ?? [],
-      this.#deps.clock.monotonic(),
+      nowMs,
     )
+    this.#loop.triggerIn(this.#lasting.dueInMs(nowMs))
     if (!equal(lasting, this.#lastingProblems)) {
       this.#lastingProblems = lasting
       this.#deps.problemsChanged?.()

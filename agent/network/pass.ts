@@ -1,3 +1,4 @@
+import { hasTicked } from '../../runtime/tick.ts'
 import { amend, type ReconciledState } from './amend.ts'
 import { ContainerRoutes } from './container-routes.ts'
 import { ContainerMtus } from './containers/mtu.ts'
@@ -14,8 +15,6 @@ import type { NetworkState, RunningContainer } from './types.ts'
  * programs.
  */
 export const DRIFT_CHECK_MS = 5_000
-/** A timer can fire slightly early, which must not postpone the check by a whole interval. */
-const DRIFT_DUE_MS = DRIFT_CHECK_MS - 10
 /**
  * Interval between full reconciliation passes, which run even if the kernel state appears
  * unchanged.
@@ -86,7 +85,7 @@ export class NetworkPass {
     if (settled !== undefined) {
       const { underlayMtu: linkMtu, own, result, lastFullPassMs: lookedMs } = settled
       this.#programmed = () => programmedOf(planNetworks(state, linkMtu, own))
-      const isDue = this.#needsFullPass || clock.monotonic() - lookedMs >= DRIFT_DUE_MS
+      const isDue = this.#needsFullPass || hasTicked(clock, DRIFT_CHECK_MS, lookedMs)
       if (!isDue && (await this.#join(settled))) {
         this.#settled = settled
         return result
@@ -127,7 +126,7 @@ export class NetworkPass {
     const { clock, commands, engine } = this.#deps
     const last = this.#compared
     if (last?.state !== state || this.#hasStarted) return false
-    if (clock.monotonic() - last.atMs >= FULL_PASS_MS) return false
+    if (hasTicked(clock, FULL_PASS_MS, last.atMs)) return false
     const stamp = this.#deps.engineStamp()
     if (stamp !== undefined && stamp === last.stamp) return commands.areSame()
     const [isSame, listed] = await Promise.all([

@@ -48,11 +48,7 @@ export function effectiveEndpoints(
 ): Endpoints {
   const { endpoints } = table
   if (reach.isAllReachable && !endpoints.some(isUnverified)) return endpoints
-  const owners = new Map<string, string>()
-  for (const { ownerId, peerIds } of routes) for (const id of peerIds) owners.set(id, ownerId)
-  // Standalone containers have no service, but may share a DNS alias.
-  const poolOf = ({ serviceId, project, aliases, taskId }: EndpointEntry): string =>
-    owners.get(serviceId) ?? (serviceId || (aliases[0] ? `${project} ${aliases[0]}` : taskId))
+  const poolOf = pools(routes)
   const isReached = (row: EndpointEntry): boolean => reach.of(table, row) === 'reachable'
   const reachable = group.flatMap(each =>
     each.endpoints.filter(row => reach.of(each, row) === 'reachable'),
@@ -71,6 +67,26 @@ export function effectiveEndpoints(
   }
   const rows = endpoints.map(row => (isUsable(row) ? withState(row, stateOf(row)) : row))
   return rows.every((row, at) => row === endpoints[at]) ? endpoints : rows
+}
+
+/** Whether any endpoint could take over the connections of another. */
+export function hasStandIns(tables: Tables, routes: Iterable<RouteEntry>): boolean {
+  const poolOf = pools(routes)
+  const members = new Map<string, string>()
+  return tables
+    .values()
+    .some(({ endpoints }) =>
+      endpoints.some(row => members.getOrInsert(poolOf(row), row.taskId) !== row.taskId),
+    )
+}
+
+/** Returns a function that gives the same key to endpoints that can stand in for each other. */
+function pools(routes: Iterable<RouteEntry>): (row: EndpointEntry) => string {
+  const owners = new Map<string, string>()
+  for (const { ownerId, peerIds } of routes) for (const id of peerIds) owners.set(id, ownerId)
+  // Standalone containers have no service, but may share a DNS alias.
+  return ({ serviceId, project, aliases, taskId }) =>
+    owners.get(serviceId) ?? (serviceId || (aliases[0] ? `${project} ${aliases[0]}` : taskId))
 }
 
 function isRegular({ state }: EndpointEntry): boolean {

@@ -1,4 +1,4 @@
-import type { UnreachablePeer } from '../../proto/index.ts'
+import type { RouteEntry, UnreachablePeer } from '../../proto/index.ts'
 import { detach } from '../../runtime/detach.ts'
 import { equal } from '../../runtime/equal.ts'
 import { messageOf } from '../../runtime/errors.ts'
@@ -15,6 +15,7 @@ import {
   ROUND_MS,
   UNPROBED,
 } from './decide.ts'
+import { hasStandIns } from './effective.ts'
 import {
   endpointKey,
   endpointSubjects,
@@ -39,6 +40,8 @@ export const ALL_REACHABLE: ReachSnapshot = { isAllReachable: true, of: () => 'r
 export interface ReachabilityMonitorDeps extends LoopContext {
   readonly nodeId: string
   readonly prober: PathProber
+  /** The routes, whose containers may stand in for each other. See resume(). */
+  routes(): Iterable<RouteEntry>
   /** Called when `snapshot` has changed. */
   changed(): void
   /** Called when the paths that this node reports as broken have changed. */
@@ -83,7 +86,7 @@ export class ReachabilityMonitor {
     const isFirstStart = !hasStartedTasks(this.#tables) && hasStartedTasks(tables)
     this.#tables = tables
     if (isFirstStart) this.#loop.trigger()
-    if (!isFirst) return
+    if (!isFirst) return this.resume()
     // A restarted agent must not send traffic to a dead node until its first probe is lost.
     this.#derive(new Set())
     this.#judge()
@@ -97,6 +100,12 @@ export class ReachabilityMonitor {
     this.#derivedFrom = NO_TABLES
     this.#derive(new Set())
     this.#publish()
+    this.resume()
+  }
+
+  /** Rounds pause while no probe could redirect traffic. Call this when the routes have changed. */
+  resume(): void {
+    this.#loop.triggerOnTick(ROUND_MS)
   }
 
   /** Returns the watched nodes to which a path has not been given up. */
@@ -126,7 +135,8 @@ export class ReachabilityMonitor {
     const includesIdle = ++this.#rounds % IDLE_ROUNDS === 0 || this.#probesAllPeers
     const round = { traffic, nowMs: clock.monotonic(), includesIdle }
     for (const watched of dueProbes(this.#candidates(), round)) this.#start(watched)
-    this.#loop.triggerIn(ROUND_MS)
+    if (this.#watched.size > 0 || hasStandIns(this.#tables.networks, this.#deps.routes()))
+      this.resume()
   }
 
   async #traffic(): Promise<RecentTraffic | undefined> {

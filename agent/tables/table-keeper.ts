@@ -72,6 +72,7 @@ export class TableKeeper {
       new ReachabilityMonitor({
         ...deps,
         prober,
+        routes: () => this.#feed?.state?.table.routes.values() ?? [],
         changed: () => this.#reachChanged(),
         report: peers => deps.reportUnreachable?.(peers),
       })
@@ -167,6 +168,7 @@ export class TableKeeper {
     }
     const authPorts = this.#feed?.authPorts
     this.#feed?.apply(assignments, tables, this.#reach)
+    this.#monitor?.resume()
     if (authPorts !== this.#feed?.authPorts && hasRoutedTasks(tables)) this.#program()
     this.#marks.mark(assignments.revision)
     return true

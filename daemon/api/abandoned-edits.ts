@@ -26,7 +26,11 @@ export function watchAbandonedEdits(deps: AbandonedEditDeps): Loop {
       const key = `${id} ${edit.holder} ${edit.steps}`
       const sinceMs = before.get(key) ?? clock.monotonic()
       seen.set(key, sinceMs)
-      if (clock.monotonic() - sinceMs < ABANDONED_MS) continue
+      const dueInMs = sinceMs + ABANDONED_MS - clock.monotonic()
+      if (dueInMs > 0) {
+        loop.triggerIn(dueInMs)
+        continue
+      }
       recovering.add(id)
       deps
         .recover(id)
@@ -39,7 +43,7 @@ export function watchAbandonedEdits(deps: AbandonedEditDeps): Loop {
         )
     }
   }
-  const loop = new Loop({ ...deps, name: 'abandoned edits', everyMs: CHECK_MS, pass })
+  const loop = new Loop({ ...deps, name: 'abandoned edits', tickMs: CHECK_MS, pass })
   loop.trigger()
   return loop
 }

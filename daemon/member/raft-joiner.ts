@@ -63,8 +63,8 @@ export class RaftJoiner {
   async #pass(): Promise<void> {
     const current = this.#deps.managing()
     if (!current) return
-    const isSettled = await this.#ensure(current)
-    this.#loop.triggerIn(isSettled ? SETTLED_MS : CHECK_MS)
+    if (await this.#ensure(current)) this.#loop.triggerOnTick(SETTLED_MS)
+    else this.#loop.triggerIn(CHECK_MS)
   }
 
   /** @returns whether this manager is listed as a Raft member at its current address */

@@ -20,7 +20,7 @@ import { MemoryFs } from '../../runtime/fs.ts'
 import { silentLog } from '../../runtime/log.ts'
 import { seededRandom } from '../../runtime/random.ts'
 import { FakeExecutor } from '../support/fake-executor.ts'
-import { FakeNetworks, aTask, advance, anAssignment } from './builders.ts'
+import { FakeNetworks, aTask, advance, anAssignment, settle } from './builders.ts'
 
 interface World {
   readonly clock: SimClock
@@ -343,3 +343,15 @@ for (const fault of ['dead', 'frozen'])
     t.equal(status('lives')?.state, TaskState.SHUTDOWN)
     await node.agent.stop()
   })
+
+t.test('an idle agent wakes only for its heartbeats and one shared tick', async t => {
+  const w = world()
+  await advance(w.clock, 130)
+  const { agent } = await start(w)
+  await advance(w.clock, 10_000, 100)
+  const wakeUps = new Set<number>()
+  for (const untilMs = w.clock.monotonic() + 60_000; w.clock.step(untilMs); await settle())
+    wakeUps.add(w.clock.monotonic())
+  t.equal(wakeUps.size, 12 + 12)
+  await agent.stop()
+})

@@ -58,3 +58,33 @@ t.test('a debounced loop waits for a pause in the triggers, up to a limit', asyn
 t.test('triggerIn() is measured from the end of the pass and skips the usual pause', async t => {
   t.same(await begins(40, {}, loop => loop.triggerIn(3)), [0, 43, 86])
 })
+
+/** Returns the start times of a loop's passes of 7 ms, in the first 3.5 s. */
+async function ticks(
+  triggersMs: readonly number[],
+  options: Partial<LoopOptions>,
+  inPass?: (loop: Loop) => void,
+): Promise<readonly number[]> {
+  const clock = new SimClock(0)
+  const times: number[] = []
+  const pass = async (): Promise<void> => {
+    times.push(clock.monotonic())
+    inPass?.(loop)
+    await sleep(clock, 7)
+  }
+  const context = { clock, random: seededRandom(1), log: silentLog }
+  const loop: Loop = new Loop({ ...context, name: 'periodic', pass, ...options })
+  for (const ms of triggersMs) clock.after(ms, () => loop.trigger())
+  while (clock.step(3_500)) await new Promise(setImmediate)
+  return times
+}
+
+t.test('periodic passes run on ticks, whenever the loop was triggered', async t => {
+  t.same(await ticks([130], { tickMs: 1_000 }), [130, 1_000, 2_000, 3_000])
+  t.same(await ticks([870, 1_500], { tickMs: 1_000 }), [870, 1_000, 1_500, 2_000, 3_000])
+  t.same(await ticks([130], {}, loop => loop.triggerOnTick(1_000)), [130, 1_000, 2_000, 3_000])
+})
+
+t.test('a pass that ends just before its tick is not repeated on that tick', async t => {
+  t.same(await ticks([991], { tickMs: 1_000 }), [991, 2_000, 3_000])
+})

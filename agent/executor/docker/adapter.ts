@@ -159,10 +159,15 @@ export class EngineAdapter {
 
   /**
    * Checks that the engine is responsive. Lists containers instead of sending a ping, because an
-   * engine whose containers are stuck still responds to pings.
+   * engine whose containers are stuck still responds to pings. Each check needs a new
+   * connection, because one that is kept alive outlasts the engine's socket.
    */
   async checkResponsive(): Promise<void> {
-    const options = { query: { limit: 1 }, timeoutMs: HEALTH_CHECK_TIMEOUT_MS }
+    const options = {
+      query: { limit: 1 },
+      timeoutMs: HEALTH_CHECK_TIMEOUT_MS,
+      closesConnection: true,
+    }
     await this.#engine.call(get('list a container', '/containers/json', options))
   }
 

@@ -25,6 +25,8 @@ export interface EngineApiRequest {
   /** Base64-encoded value of the X-Registry-Auth header. */
   readonly registryAuth?: string
   readonly signal?: AbortSignal
+  /** If true, no later call reuses this call's connection. */
+  readonly closesConnection?: boolean
 }
 
 type RequestOptions = Omit<EngineApiRequest, 'operation' | 'method' | 'path'>
@@ -128,6 +130,7 @@ function dialOptions(
     statusCodes: SUCCESS_STATUS_CODES,
     isStream,
     abortSignal,
+    ...(request.closesConnection && { headers: { Connection: 'close' } }),
     ...(request.archive && { file: request.archive }),
     ...(request.registryAuth && { authconfig: { base64: request.registryAuth } }),
   }

@@ -120,7 +120,7 @@ export interface DockerExecutorDeps extends LoopContext {
 
 export class DockerExecutor implements Executor {
   readonly defaultBridge: DefaultBridge
-  readonly networkStamp = new NetworkStamp()
+  readonly networkStamp: NetworkStamp
   readonly #networkCommands: Commands
   readonly #deps: DockerExecutorDeps
   readonly #adapter: EngineAdapter
@@ -149,6 +149,7 @@ export class DockerExecutor implements Executor {
     const { logSettings: settings, logArchive: archive, clock, log } = deps
     this.#copier = archive && new LogCopier({ archive, clock, log })
     this.#logRotation = settings && new LogRotation({ adapter: this.#adapter, log, settings })
+    this.networkStamp = new NetworkStamp(deps.clock)
     this.#localNetworks = new LocalNetworks(engine)
     this.#networkDefaults = new EngineNetworkDefaults(engine)
     const commands = (this.#networkCommands = deps.networkCommands ?? deps.commands)

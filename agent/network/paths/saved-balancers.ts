@@ -34,7 +34,12 @@ export class SavedBalancers {
     const loop = new Loop({ ...deps, name: 'steer balancers', pass: () => this.#pass() })
     this.#deps = deps
     this.#stranded = new StrandedConnections(deps)
-    this.#monitor = new ReachabilityMonitor({ ...deps, changed: () => loop.trigger(), report() {} })
+    this.#monitor = new ReachabilityMonitor({
+      ...deps,
+      routes: () => [],
+      changed: () => loop.trigger(),
+      report() {},
+    })
   }
 
   start(): void {

@@ -9,6 +9,7 @@ import { splitAddress } from '../../../runtime/address.ts'
 import { detach } from '../../../runtime/detach.ts'
 import { StatusError, messageOf } from '../../../runtime/errors.ts'
 import { ResourcePool, limitConnections } from '../../../runtime/resources.ts'
+import { untilTick } from '../../../runtime/tick.ts'
 import type { ListenerDeps } from '../deps.ts'
 import { allowHalfOpen, HTTPS_OPTIONS } from '../docker/server.ts'
 import { healthHandlers } from '../rpc/health.ts'
@@ -72,7 +73,8 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
     const clientNames = store.view(credentialApiNames)
     const known = [...inputs, managed?.chainPem, ...clientNames].join()
     if (listener && membership.managing) membership.managing.apiCertificatePem = certificatePem
-    if (listener && known === served && clock.monotonic() < renewAtMs) return SLOW_POLL_MS
+    if (listener && known === served && clock.monotonic() < renewAtMs)
+      return untilTick(clock, SLOW_POLL_MS)
     // Imported on demand, so that workers never load the X.509 library or the HTTPS API.
     const { httpsCertificate } = await import('./certificate.ts')
     const material = await httpsCertificate(membership, cluster, deps, clientNames)
@@ -92,7 +94,7 @@ export function serveHttpsApi(node: SkeinNode, deps: HttpsListenerDeps): { close
     if (membership.managing) membership.managing.apiCertificatePem = certificatePem
     served = known
     renewAtMs = clock.monotonic() + RENEW_MS
-    return SLOW_POLL_MS
+    return untilTick(clock, SLOW_POLL_MS)
   }
   const poll = (): void => {
     const scheduled = reconcile()

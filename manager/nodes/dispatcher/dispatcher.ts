@@ -26,7 +26,7 @@ import {
   type HealthConfig,
   CONCURRENT_RECONNECTS,
   RECONNECT_PERIODS,
-  healthConfig,
+  sessionConfig,
 } from './node-health.ts'
 import { OpenStreams } from './open-streams.ts'
 import { SessionHandler, type DispatcherTerm } from './session-handler.ts'
@@ -77,7 +77,7 @@ export class Dispatcher implements LeaderLoop {
     })
     // Every heartbeat needs the settings, so they are kept until the store changes.
     let known: HealthConfig | undefined
-    const config = (): HealthConfig => (known ??= store.view(healthConfig))
+    const config = (): HealthConfig => (known ??= store.view(sessionConfig))
     const health = new HealthLoop(this.#deps, {
       config,
       contact: id => this.#roster.contact(id),

@@ -115,6 +115,8 @@ export class HealthLoop {
    */
   joined(nodeId: string): void {
     this.#joinedMs.set(nodeId, this.#deps.clock.monotonic())
+    // The second node shortens the heartbeat period.
+    this.#stalls.sample()
     this.expect()
   }
 

@@ -1,5 +1,6 @@
 import { type Node, NodeState } from '../../../proto/index.ts'
 import { joinAddress } from '../../../runtime/address.ts'
+import { hasExclusiveVolume } from '../../../services/data/fencing.ts'
 import { connectedState, isConnected, nodeAddress } from '../../../services/node/node.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 
@@ -24,6 +25,8 @@ export interface HealthConfig {
 const PORT = 2377
 
 const DEFAULT_HEARTBEAT_MS = 1_000
+/** The interval at which an agent samples its load. */
+const ALONE_HEARTBEAT_MS = 5_000
 const DEFAULT_GRACE_MS = 10_000
 /**
  * Base time for nodes to register with a new leader. The full timeout also includes one heartbeat
@@ -105,6 +108,20 @@ export function healthConfig(tx: ReadTx): HealthConfig {
     registrationMs: REGISTRATION_MS + heartbeatMs + RECONNECT_PERIODS * returnMs,
     returnMs,
   }
+}
+
+/**
+ * Returns the settings for the agents' sessions. If the leader is the only node, its agent runs in
+ * the same process and cannot fail separately. Its heartbeats then only carry load reports, unless
+ * they renew a volume lease.
+ */
+export function sessionConfig(tx: ReadTx): HealthConfig {
+  const config = healthConfig(tx)
+  const nodes = tx.list('node')
+  const [node] = nodes
+  if (nodes.length > 1 || !node?.manager?.leader) return config
+  if (node.volumeLeases.length > 0 || tx.list('task').some(hasExclusiveVolume)) return config
+  return { ...config, heartbeatMs: Math.max(config.heartbeatMs, ALONE_HEARTBEAT_MS) }
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../runtime/clock.ts'
+import { untilTick } from '../../../runtime/tick.ts'
 
 /** If a timer fires this late, the process was suspended, overloaded or starved of CPU. */
 const LATE_MS = 100
@@ -30,7 +31,7 @@ export class Stalls {
   constructor(clock: Clock, intervalMs: () => number) {
     this.#clock = clock
     this.#intervalMs = intervalMs
-    this.#sample()
+    this.sample()
   }
 
   stop(): void {
@@ -41,7 +42,7 @@ export class Stalls {
   /** Moves the start of a timeout forward by the duration of the stalls since then. */
   postpone(startMs: number): number {
     // After a stall, the caller may run before the timer does.
-    if (this.#isLate()) this.#sample()
+    if (this.#isLate()) this.sample()
     let extensionMs = 0
     for (const { fromMs, toMs } of this.#stalls)
       if (toMs > startMs && extensionMs < MAX_EXTENSION_MS)
@@ -53,15 +54,16 @@ export class Stalls {
     return this.#clock.monotonic() - this.#dueMs > LATE_MS
   }
 
-  #sample(): void {
+  /** Call this when the interval has become shorter. */
+  sample(): void {
     const nowMs = this.#clock.monotonic()
     // The stall may have begun at any time since the last sample.
     if (this.#isLate()) this.#stalls.push({ fromMs: this.#sampledMs, toMs: nowMs })
     if (this.#stalls.length > STALLS_KEPT) this.#stalls.shift()
-    const intervalMs = this.#intervalMs()
+    const delayMs = untilTick(this.#clock, this.#intervalMs())
     this.#sampledMs = nowMs
-    this.#dueMs = nowMs + intervalMs
+    this.#dueMs = nowMs + delayMs
     this.#cancel?.()
-    this.#cancel = this.#clock.after(intervalMs, () => this.#sample())
+    this.#cancel = this.#clock.after(delayMs, () => this.sample())
   }
 }

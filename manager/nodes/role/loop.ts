@@ -74,7 +74,7 @@ export class RoleLoop implements LeaderLoop {
     this.#writer.release()
     const changes = this.#deps.store.view(tx => this.#decide(tx))
     for (const change of changes) await this.#apply(change)
-    this.#loop.triggerIn(this.#group.members().length > 1 ? PERIOD_MS : ALONE_PERIOD_MS)
+    this.#loop.triggerOnTick(this.#group.members().length > 1 ? PERIOD_MS : ALONE_PERIOD_MS)
   }
 
   #decide(tx: ReadTx): readonly RoleChange[] {

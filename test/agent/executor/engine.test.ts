@@ -253,7 +253,7 @@ t.test(
     const seen: (string | undefined)[] = []
     const times: (number | undefined)[] = []
     const oom: string[] = []
-    const stamp = new NetworkStamp()
+    const stamp = new NetworkStamp(systemClock)
     const stamps: (number | undefined)[] = []
     const networks: (string | undefined)[] = []
     const stop = new AbortController()
@@ -321,4 +321,20 @@ t.test('urgent work goes ahead of other waiting work', async t => {
     gate.run(async () => void order.push(name), { isUrgent })
   await Promise.all([run('a'), run('b'), run('c', true), run('d'), run('e', true)])
   t.strictSame(order, ['a', 'c', 'e', 'b', 'd'])
+})
+
+t.test('each check of the engine needs a new connection', async t => {
+  const sockets = new Set<unknown>()
+  const on = await engineAt(t, {
+    '/containers/json': (request, response) => {
+      sockets.add(request.socket)
+      response.end('[]')
+    },
+  })
+  const adapter = new EngineAdapter(on.engine, systemClock)
+  for (let check = 0; check < 3; check++) {
+    await adapter.checkResponsive()
+    await new Promise(setImmediate)
+  }
+  t.equal(sockets.size, 3)
 })

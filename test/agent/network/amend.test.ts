@@ -8,6 +8,8 @@ import * as fc from 'fast-check'
 import { EndpointState, type NetworkTable } from '../../../proto/index.ts'
 import { newPrivateKey, publicKeyOf } from '../../../agent/network/wireguard/key.ts'
 import type { NetworkState } from '../../../agent/network/types.ts'
+import { DRIFT_CHECK_MS } from '../../../agent/network/pass.ts'
+import { untilTick } from '../../../runtime/tick.ts'
 import { aState, aTable, aTask, keyed } from './builders.ts'
 import { task, World } from './world.ts'
 
@@ -144,12 +146,11 @@ t.test('applies a change before running a check that is due', async t => {
   const here: Place = { node: 'h2', state: EndpointState.ENDPOINT_READY }
   const w = await settled([here])
   t.teardown(() => w.networks.stop())
-  for (const [revision, state] of [[here, here], [here]].entries()) {
-    await w.pass(3_000)
-    w.kernel.ran.length = 0
-    w.networks.update(await stateFor(w, state, revision + 2))
-    await w.pass(200)
-  }
+  w.networks.update(await stateFor(w, [here, here], 2))
+  await w.pass(untilTick(w.clock, DRIFT_CHECK_MS) - 5)
+  w.kernel.ran.length = 0
+  w.networks.update(await stateFor(w, [here], 3))
+  await w.pass(200)
   const { ran } = w.kernel
   const looked = ran.findIndex(line => READ_COMMAND.test(line))
   t.ok(looked > 0 && ran.slice(0, looked).includes('nft -f -'), ran.join('\n'))

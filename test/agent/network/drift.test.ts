@@ -202,3 +202,32 @@ t.test("tasks that start together share one listing of the engine's networks", a
   t.equal(w.engine.listings, 2)
   await w.networks.stop()
 })
+
+t.test('repairs drift within five seconds, however recently the tables changed', async t => {
+  for (const offsetMs of [0, 2_500, 4_985, 4_995]) {
+    const w = new World()
+    await w.pass(offsetMs)
+    w.networks.update(aState([aTable(5, ['h1', 'h2'])]))
+    await w.pass(20)
+    w.kernel.fdbSelf.clear()
+    await w.pass(5_000)
+    t.equal(w.kernel.fdbSelf.size, 1)
+    await w.networks.stop()
+  }
+})
+
+t.test(
+  "lists the engine's networks during a check of the engine only if it is overdue",
+  async t => {
+    const w = new World()
+    w.engineStamp.streamChanged(true)
+    w.networks.update(aState([aTable(5, ['h1', 'h2'])]))
+    await w.pass(19_999)
+    w.engine.listings = 0
+    await w.during(100, w.engineStamp.suspendUntil(sleep(w.clock, 50)))
+    t.equal(w.engine.listings, 0)
+    await w.during(6_000, w.engineStamp.suspendUntil(sleep(w.clock, 6_000)))
+    t.equal(w.engine.listings, 1)
+    await w.networks.stop()
+  },
+)

@@ -33,7 +33,7 @@ export class World {
   /** The host's firewall, which has no rules unless a test adds them. */
   readonly hostRules = new RulesetModel()
   readonly engine = new EngineModel()
-  readonly engineStamp = new NetworkStamp()
+  readonly engineStamp = new NetworkStamp(this.clock)
   readonly registry = new Registry()
   readonly log = new MemoryLog()
   readonly bound = new Set<string>()

@@ -224,6 +224,27 @@ t.test('avoids a READY endpoint that ignores connections and pings, but not fore
   t.equal(node.balanced(), 't1,t2,t3')
 })
 
+t.test('a node without peers probes only while one task can stand in for another', async t => {
+  const apart = { 2: { nodeId: 'n1', serviceId: 'other' } }
+  const idleNode = async (): Promise<ProbingNode> => {
+    const node = new ProbingNode(2).assign(apart)
+    await node.run(60_000)
+    t.equal(node.readings, 1)
+    node.dropped.add(task(2))
+    node.traffic = { ...NO_TRAFFIC, retried: new Set([task(2)]) }
+    return node
+  }
+  const replicated = (await idleNode()).assign({ 2: { nodeId: 'n1' } })
+  await replicated.run(2_100)
+  t.equal(replicated.balanced(), 't1', 'a second replica')
+
+  const routed = await idleNode()
+  const proxy = { routes: [{ id: 'a.test', ownerId: 'web', peerIds: ['other'] }] }
+  routed.keeper.apply(make(v1.Assignments, { revision: 2, proxy }))
+  await routed.run(2_100)
+  t.equal(readyIn(routed.proxy?.endpoints), 't1', 'a second container on the route')
+})
+
 t.test('raises no false alarm', async t => {
   const deaf = new ProbingNode().assign().use()
   deaf.dropped.add(gateway(3))
