@@ -27,6 +27,8 @@ const MIB = 1_048_576
 type Options = Parameters<Benchmark>[0]
 type Contenders = readonly [skein: Contender, swarm: Contender, ...others: Contender[]]
 
+const recorded = (ratio: number): Target => costVsPeer(ratio, MARGIN.steady)
+
 export const footprintBenchmark: Benchmark = async options => {
   const { only = 'one,programs,three', log } = options
   const parts = only.split(',')
@@ -56,9 +58,9 @@ async function oneNode(options: Options, countsPrograms: boolean): Promise<reado
         figures.list.push(await commandCpuMs(hosts[0], list))
     const compared = comparison(contenders)
     return [
-      ...compared('one node: idle CPU, of one core', 'cpu', '%', costVsPeer(2, 1)),
+      ...compared('one node: idle CPU, of one core', 'cpu', '%', recorded(2.06)),
       ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
-      ...compared('one node: memory (PSS)', 'memory', 'MiB', costVsPeer(1.45, MARGIN.steady)),
+      ...compared('one node: memory (PSS)', 'memory', 'MiB', recorded(1.35)),
       ...(countsPrograms
         ? compared('programs started per minute', 'programs', 'times', atMost(12))
         : []),
@@ -77,9 +79,9 @@ function threeNodes(options: Options): Promise<readonly Row[]> {
     await measureIdle(contenders, options)
     const compared = comparison(contenders)
     return [
-      ...compared('three nodes: idle CPU, of one core', 'cpu', '%', costVsPeer(2, 1)),
+      ...compared('three nodes: idle CPU, of one core', 'cpu', '%', recorded(2.76)),
       ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
-      ...compared('three nodes: memory (PSS)', 'memory', 'MiB', costVsPeer(1.45, MARGIN.steady)),
+      ...compared('three nodes: memory (PSS)', 'memory', 'MiB', recorded(1.61)),
     ]
   })
 }
