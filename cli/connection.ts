@@ -1,5 +1,10 @@
+import assert from 'node:assert'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
-import { type GrpcMethod, isRead, methodOf } from '../proto/grpc.ts'
+import * as grpc from '@grpc/grpc-js'
+import { cancelCall } from '../proto/cancel.ts'
+import { fromServiceError, unary } from '../proto/call.ts'
+import { clientDuplex } from '../proto/duplex.ts'
+import { type UnaryCall, clientFor, isRead } from '../proto/grpc.ts'
 import { CALL_TIMEOUT_MS } from '../proto/timeouts.ts'
 import { type CallsOf, type ClientOf, callsOf } from '../proto/handlers.ts'
 import {
@@ -10,18 +15,16 @@ import {
   v1,
   type WatchMessage,
 } from '../proto/index.ts'
-import { onAbort } from '../runtime/abort.ts'
 import { Backoff } from '../runtime/backoff.ts'
-import { type Clock, sleep, systemClock } from '../runtime/clock.ts'
+import { type Clock, sleep } from '../runtime/clock.ts'
 import { StatusError, hasCode } from '../runtime/errors.ts'
 import type { Random } from '../runtime/random.ts'
 import { isHttps, isSsh, socketPath } from './contexts/address.ts'
 import { requestDocker, dockerSocket, scopedRequest } from './docker-api.ts'
-import { dialSocket, probe } from './local-socket.ts'
+import { probe } from './local-socket.ts'
 import type { DaemonEndpoint, RemoteAccess } from './remote.ts'
-import { RpcChannel } from './rpc/channel.ts'
 import { Scope } from './scope.ts'
-import { type UploadTarget, upload, uploadStream } from './upload.ts'
+import { type UploadTarget, upload } from './upload.ts'
 
 /** How long a read is retried while the managers elect a leader. */
 const RETRY_MS = 5_000
@@ -103,27 +106,33 @@ export interface ConnectDeps extends Partial<RemoteAccess> {
  */
 export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
   const daemon = await endpointOf(host, deps)
-  const { send, dockerHost, withDockerHost } = daemon
+  const { target, credentials, send, dockerHost, withDockerHost } = daemon
   const address = dockerHost.replace(/^\w+:\/\//, '')
-  const channel = new RpcChannel(daemon, systemClock)
+  const options = {
+    'grpc.max_receive_message_length': -1,
+    'grpc.max_send_message_length': -1,
+    'grpc.enable_channelz': 0,
+    ...daemon.options,
+  }
+  const local = clientFor(v1.Local, v1, target, credentials, options)
+  const control = clientFor(v1.Control, v1, target, credentials, options)
+  const access = clientFor(v1.Access, v1, target, credentials, options)
+  const logs = clientFor(v1.Logs, v1, target, credentials, options)
   const scope = new Scope(deps.clock, deps.interrupt)
-  const streamOf =
-    <T, S extends object>(service: { prototype: S }, key: keyof S & string) =>
-    (request: unknown, signal: AbortSignal): AsyncIterable<T> =>
-      streamed<T>(channel, methodOf(service, key, v1), request, scope, signal)
   return {
-    local: unaryCalls('Local', channel, scope, deps),
-    control: unaryCalls('Control', channel, scope, deps),
-    access: unaryCalls('Access', channel, scope, deps),
-    watch: streamOf(v1.Control, 'watch'),
-    logs: streamOf(v1.Logs, 'subscribe'),
-    accessLog: streamOf(v1.Control, 'readAccessLog'),
-    backup: streamOf(v1.Local, 'backup'),
+    local: unaryCalls('Local', local, scope, deps),
+    control: unaryCalls('Control', control, scope, deps),
+    access: unaryCalls('Access', access, scope, deps),
+    watch: (request, signal) => streamed(() => control.watch(request), scope, signal),
+    logs: (request, signal) => streamed(() => logs.subscribe(request), scope, signal),
+    accessLog: (request, signal) => streamed(() => control.readAccessLog(request), scope, signal),
+    backup: (request, signal) => streamed(() => local.backup(request), scope, signal),
     restore: (backup, target) =>
       scope.run(signal => {
         signal.throwIfAborted()
-        const call = channel.open(methodOf(v1.Local, 'restore', v1), { signal })
-        return upload(uploadStream<RestoreResponse>(call), backup, target, scope.clock)
+        const call = local.restore()
+        signal.addEventListener('abort', () => cancelCall(call), { once: true })
+        return upload<RestoreResponse>(clientDuplex(call), backup, target, scope.clock)
       }),
     docker: (method, path, limitMs) =>
       scopedRequest(
@@ -136,7 +145,7 @@ export async function connect(host: string, deps: ConnectDeps): Promise<Api> {
     withDockerHost,
     close() {
       scope.close()
-      channel.close()
+      for (const client of [local, control, access, logs]) client.close()
       daemon.close?.()
     },
   }
@@ -157,7 +166,8 @@ async function localDaemon(host: string): Promise<DaemonEndpoint> {
   await probe(path)
   const dockerHost = `unix://${dockerSocket(path)}`
   return {
-    dial: () => dialSocket(path),
+    target: `unix:${path}`,
+    credentials: grpc.credentials.createInsecure(),
     send: options => httpRequest({ ...options, socketPath: dockerSocket(path) }),
     dockerHost,
     withDockerHost: work => work(dockerHost),
@@ -170,19 +180,20 @@ async function localDaemon(host: string): Promise<DaemonEndpoint> {
  */
 function unaryCalls<K extends 'Access' | 'Control' | 'Local'>(
   service: K,
-  channel: RpcChannel,
+  client: grpc.Client,
   scope: Scope,
   deps: ConnectDeps,
 ): CallsOf<K> {
-  return callsOf(service, method => {
-    const { key, path } = method
+  return callsOf(service, ({ key, path }) => {
+    const method = (client as unknown as Record<string, UnaryCall<unknown, unknown>>)[key]
+    assert(method, path)
     const isRetried = isRead(path)
     const isQuick = isRetried && !SLOW_READS.includes(key)
     const slowMs = ['init', 'join', 'leave'].includes(key) ? ENTRY_MS : CALL_TIMEOUT_MS
     const timeoutMs = isQuick ? (deps.readTimeoutMs ?? READ_MS) : slowMs
     const once = (request: unknown): Promise<unknown> =>
       scope
-        .run(signal => channel.unary(method, request, { timeoutMs, signal }))
+        .run(signal => unary(client, method, request, { timeoutMs, signal }))
         .catch((error: unknown) => {
           throw hasCode(error, 'DeadlineExceeded')
             ? timeoutError(timeoutMs, isRetried, error)
@@ -220,22 +231,26 @@ async function withRetries<T>(call: () => Promise<T>, scope: Scope, deps: Connec
 }
 
 async function* streamed<T>(
-  channel: RpcChannel,
-  method: GrpcMethod,
-  request: unknown,
+  start: () => grpc.ClientReadableStream<T>,
   scope: Scope,
   signal: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
+  const call = start()
   const operation = scope.open()
-  const call = new AbortController()
-  const listeners = [signal, operation.signal].map(each => onAbort(each, () => call.abort()))
+  // A cancelled call emits a final error event, which would otherwise be unhandled.
+  call.on('error', () => undefined)
+  const cancel = (): void => cancelCall(call)
+  signal.addEventListener('abort', cancel, { once: true })
+  operation.signal.addEventListener('abort', cancel, { once: true })
   try {
+    if (signal.aborted) return
     operation.signal.throwIfAborted()
-    yield* channel.stream(method, request, { signal: call.signal }) as AsyncIterable<T>
+    for await (const message of call) yield message as T
   } catch (error) {
-    if (!signal.aborted) throw error
+    if (!signal.aborted) throw fromServiceError(error as Error)
   } finally {
-    for (const remove of listeners) remove()
+    signal.removeEventListener('abort', cancel)
     operation.done()
+    cancel()
   }
 }

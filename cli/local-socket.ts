@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { type Socket, connect } from 'node:net'
+import { connect as dial } from 'node:net'
 import { sleep, systemClock } from '../runtime/clock.ts'
 import { Failure } from './failure.ts'
 import { isStartedBySystemd, startAdvice } from './systemd-unit.ts'
@@ -14,8 +14,8 @@ const START_LIMIT_MS = 10_000
 const RETRY_MS = 100
 
 /**
- * Makes a test connection, so that an unreachable daemon is reported with its remedy and is not
- * retried like an election. Waits for a daemon that is still starting.
+ * Makes a test connection, because the socket error is more informative than the gRPC error. Waits
+ * for a daemon that is still starting.
  */
 export async function probe(
   path: string,
@@ -32,17 +32,15 @@ export async function probe(
   }
 }
 
-export function dialSocket(path: string): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(path, () => resolve(socket)).on('error', reject)
-  })
-}
-
 function connectionError(path: string): Promise<NodeJS.ErrnoException | undefined> {
-  return dialSocket(path).then(
-    socket => void socket.destroy(),
-    (error: NodeJS.ErrnoException) => error,
-  )
+  return new Promise(resolve => {
+    const socket = dial(path)
+    socket.once('connect', () => {
+      socket.destroy()
+      resolve(undefined)
+    })
+    socket.once('error', resolve)
+  })
 }
 
 function unreachable(path: string, error: NodeJS.ErrnoException): Failure {

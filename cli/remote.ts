@@ -4,21 +4,25 @@
 import type { OutgoingHttpHeaders } from 'node:http'
 import { request } from 'node:https'
 import { isIP } from 'node:net'
-import { type ConnectionOptions, type TLSSocket, connect } from 'node:tls'
+import { createSecureContext } from 'node:tls'
+import * as grpc from '@grpc/grpc-js'
 import { MANAGER_NAME } from '../proto/certificate.ts'
 import { rootDigest } from '../proto/join-token.ts'
 import { parseUserToken } from '../proto/user-token.ts'
-import { onAbort } from '../runtime/abort.ts'
 import { splitAddress } from '../runtime/address.ts'
 import { httpsAddress } from './contexts/address.ts'
 import type { SendRequest } from './docker-api.ts'
 import { withDockerProxy } from './docker-proxy.ts'
 import { Failure, usage } from './failure.ts'
-import type { RpcTarget } from './rpc/channel.ts'
 import { type ServerTrust, presentedChain, tlsOptions } from './server-trust.ts'
 
 /** The settings for connecting to a daemon. */
-export interface DaemonEndpoint extends RpcTarget {
+export interface DaemonEndpoint {
+  /** The gRPC target address. */
+  readonly target: string
+  readonly credentials: grpc.ChannelCredentials
+  /** Additional gRPC channel options. */
+  readonly options?: grpc.ChannelOptions
   /** Sends a request to the Docker API. */
   readonly send: SendRequest
   /** Address of the Docker API, in DOCKER_HOST format. */
@@ -51,33 +55,42 @@ export async function remote(
     : await trustOfToken(address, token, signal)
   const authorization = `Bearer ${token.trim()}`
   const tls = tlsOptions(address, trust)
-  const { host: name } = splitAddress(address)
-  // TLS does not allow an IP address as the server name (SNI). The certificate check does not
-  // depend on that name.
-  const servername = isIP(name) ? MANAGER_NAME : name
+  const { checkServerIdentity, ...roots } = tls
+  const channel = grpc.ChannelCredentials.createFromSecureContext(createSecureContext(roots), {
+    checkServerIdentity,
+  })
+  const call = grpc.CallCredentials.createFromMetadataGenerator((_options, done) => {
+    const metadata = new grpc.Metadata()
+    metadata.set('authorization', authorization)
+    done(null, metadata)
+  })
   const send: SendRequest = options => {
     const headers = { ...(options.headers as OutgoingHttpHeaders), authorization }
     return request({ ...options, ...splitAddress(address), headers, ...tls })
   }
   return {
-    // Of a name's addresses, use the one that has responded.
-    dial: signal => dialTls({ ...tls, ...splitAddress(peer), servername }, signal),
-    headers: { ':scheme': 'https', ':authority': address, authorization },
+    // gRPC never cancels an attempt to connect. If it resolved the name itself, the address of a
+    // lost manager would keep the process alive for two minutes after the command has finished.
+    target: peer,
+    credentials: channel.compose(call),
+    options: channelOptions(address),
     send,
     withDockerHost: work => withDockerProxy(send, work),
     dockerHost: `tcp://${address}`,
   }
 }
 
-/** Resolves once the server's certificate has been verified. */
-function dialTls(options: ConnectionOptions, signal: AbortSignal): Promise<TLSSocket> {
-  return new Promise((resolve, reject) => {
-    const socket = connect({ ...options, ALPNProtocols: ['h2'], rejectUnauthorized: true }, () =>
-      resolve(socket),
-    )
-    const ignoreAbort = onAbort(signal, () => socket.destroy(signal.reason as Error))
-    socket.setNoDelay().on('error', reject).once('close', ignoreAbort)
-  })
+function channelOptions(address: string): grpc.ChannelOptions {
+  const { host } = splitAddress(address)
+  // TLS does not allow an IP address as the server name (SNI). The certificate check does not
+  // depend on that name.
+  if (isIP(host)) return { 'grpc.ssl_target_name_override': MANAGER_NAME }
+  return {
+    'grpc.ssl_target_name_override': host,
+    'grpc.default_authority': address,
+    // The test connection was direct, and a name in no_proxy would not match the resolved address.
+    'grpc.enable_http_proxy': 0,
+  }
 }
 
 interface VerifiedManager {
@@ -86,7 +99,7 @@ interface VerifiedManager {
   readonly peer: string
 }
 
-/** Makes one test connection, so that an untrusted manager is reported with its remedy. */
+/** Makes one test connection, because its error is more informative than the gRPC error. */
 async function requireTrusted(
   address: string,
   trust: ServerTrust,

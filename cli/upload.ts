@@ -1,8 +1,6 @@
 import type { Duplex } from '../runtime/duplex.ts'
 import { type Clock, sleep } from '../runtime/clock.ts'
-import { StatusError, toStatusError } from '../runtime/errors.ts'
-import { EndSignal, Inbox } from '../runtime/listeners.ts'
-import type { RpcCall } from './rpc/channel.ts'
+import { StatusError } from '../runtime/errors.ts'
 
 const CHUNK_BYTES = 1024 * 1024
 const MAX_BACKLOG = 8
@@ -32,41 +30,13 @@ export interface UploadChunk extends UploadTarget {
   readonly last: boolean
 }
 
-type UploadStream<Answer> = Pick<
-  Duplex<Answer, UploadChunk>,
-  'backlog' | 'onEnd' | 'onMessage' | 'send'
->
-
-export function uploadStream<Answer>(call: RpcCall): UploadStream<Answer> {
-  const [inbox, ending] = [new Inbox<Answer>(), new EndSignal()]
-  const receive = async (): Promise<void> => {
-    for await (const response of call.responses) inbox.push(response as Answer)
-  }
-  receive().then(
-    () => ending.emit(undefined),
-    (error: unknown) => ending.emit(toStatusError(error)),
-  )
-  let backlog = 0
-  return {
-    get backlog() {
-      return backlog
-    },
-    send(chunk) {
-      backlog++
-      call.send(chunk, () => backlog--)
-    },
-    onMessage: listener => inbox.listen(listener),
-    onEnd: listener => ending.listen(listener),
-  }
-}
-
 /**
  * Uploads a file in chunks, respecting backpressure, and waits for the response.
  * @throws the StatusError returned by the receiver, or Unavailable if the stream closes without a
  * response
  */
 export async function upload<Answer>(
-  stream: UploadStream<Answer>,
+  stream: Duplex<Answer, UploadChunk>,
   file: Uint8Array | AsyncIterable<Uint8Array>,
   target: UploadTarget,
   clock: Clock,

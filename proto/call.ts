@@ -2,26 +2,8 @@ import * as grpc from '@grpc/grpc-js'
 import { systemClock } from '../runtime/clock.ts'
 import { StatusError, codeFromGrpc } from '../runtime/errors.ts'
 import { cancelCall } from './cancel.ts'
-import { type GrpcClient, type Messages, type UnaryCall, serviceDefinition } from './grpc.ts'
+import type { UnaryCall } from './grpc.ts'
 import { factsOf } from './status.ts'
-
-/**
- * Creates a client for `service` at `address` (host:port or unix:path). Close it with
- * client.close().
- */
-export function clientFor<S extends object, N extends Messages>(
-  service: { prototype: S },
-  messages: N,
-  address: string,
-  credentials: grpc.ChannelCredentials,
-  options: grpc.ClientOptions = {},
-): GrpcClient<S, N> {
-  const ClientClass = grpc.makeGenericClientConstructor(
-    serviceDefinition(service, messages),
-    'client',
-  )
-  return new ClientClass(address, credentials, options) as unknown as GrpcClient<S, N>
-}
 
 /**
  * Calls a unary method and returns a promise:

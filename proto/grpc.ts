@@ -1,7 +1,6 @@
 // Derives types for grpc-js calls from the static services that pbjs generates, so that handlers
-// and clients only see plain objects (see plain.ts). The CLI imports this file, so it must not load
-// grpc-js.
-import type * as grpc from '@grpc/grpc-js'
+// and clients only see plain objects (see plain.ts).
+import * as grpc from '@grpc/grpc-js'
 import { codec } from './codec.ts'
 import type { MessageType } from './codec.ts'
 import { READ_METHODS } from './gen/messages.js'
@@ -24,7 +23,7 @@ type Methods<S> = { [K in keyof S as S[K] extends MethodInfo ? K : never]: S[K] 
  * A generated namespace, such as `typeof skein.v1`. The `Shape` type uses it to look up a message's
  * $Shape type by name.
  */
-export type Messages = Record<string, unknown>
+type Messages = Record<string, unknown>
 type Shape<N extends Messages, K extends string> = N[K] extends {
   create: { (p: infer S): unknown; (p?: infer _): unknown }
 }
@@ -87,36 +86,46 @@ export function serviceDefinition(
   service: { prototype: object },
   messages: Messages,
 ): Readonly<Record<string, GrpcMethod>> {
-  return Object.fromEntries(
-    Object.keys(service.prototype).map(key => [key, methodOf(service, key, messages)]),
-  )
-}
-
-/** Builds the definition of one method of a generated service, such as `getNode`. */
-export function methodOf(
-  service: { prototype: object },
-  key: string,
-  messages: Messages,
-): GrpcMethod {
-  const method = Reflect.get(service.prototype, key) as MethodInfo
-  const requestType = messages[method.requestType] as MessageType
-  const responseType = messages[method.responseType] as MessageType
-  const [request, response] = [codec(requestType), codec(responseType)]
-  return {
-    key,
-    request: requestType,
-    response: responseType,
-    path: method.path,
-    requestStream: method.requestStream === true,
-    responseStream: method.responseStream === true,
-    requestSerialize: value => bufferOf(request.encode(value as never)),
-    requestDeserialize: bytes => request.decode(bytes),
-    responseSerialize: value => bufferOf(response.encode(value as never)),
-    responseDeserialize: bytes => response.decode(bytes),
+  const definition: Record<string, GrpcMethod> = {}
+  for (const [name, method] of Object.entries<MethodInfo>({ ...service.prototype })) {
+    const requestType = messages[method.requestType] as MessageType
+    const responseType = messages[method.responseType] as MessageType
+    const [request, response] = [codec(requestType), codec(responseType)]
+    definition[name] = {
+      key: name,
+      request: requestType,
+      response: responseType,
+      path: method.path,
+      requestStream: method.requestStream === true,
+      responseStream: method.responseStream === true,
+      requestSerialize: value => bufferOf(request.encode(value as never)),
+      requestDeserialize: bytes => request.decode(bytes),
+      responseSerialize: value => bufferOf(response.encode(value as never)),
+      responseDeserialize: bytes => response.decode(bytes),
+    }
   }
+  return definition
 }
 
 /** Returns the same bytes as a Buffer, without copying them. */
 function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, length)
+}
+
+/**
+ * Creates a client for `service` at `address` (host:port or unix:path). Close it with
+ * client.close().
+ */
+export function clientFor<S extends object, N extends Messages>(
+  service: { prototype: S },
+  messages: N,
+  address: string,
+  credentials: grpc.ChannelCredentials,
+  options: grpc.ClientOptions = {},
+): GrpcClient<S, N> {
+  const ClientClass = grpc.makeGenericClientConstructor(
+    serviceDefinition(service, messages),
+    'client',
+  )
+  return new ClientClass(address, credentials, options) as unknown as GrpcClient<S, N>
 }

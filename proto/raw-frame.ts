@@ -37,48 +37,33 @@ export function framed(parts: readonly Uint8Array[]): readonly Uint8Array[] {
 
 /** Extracts messages from the chunks of a stream. */
 export class FrameReader {
-  readonly #maxBytes: number
-  /** The chunks of a long message are joined only once, when the last has arrived. */
-  #pending: Buffer[] = []
-  #missingBytes = 0
-
-  constructor(maxBytes = MAX_FRAME_BYTES) {
-    this.#maxBytes = maxBytes
-  }
-
-  get hasPartialMessage(): boolean {
-    return this.#pending.length > 0
-  }
+  #pending: Buffer = Buffer.alloc(0)
 
   /**
    * Adds a chunk from the stream.
    * @returns the messages that are now complete, in order
-   * @throws StatusError ResourceExhausted if a message exceeds the limit, or Unimplemented if it is
-   * compressed
+   * @throws StatusError ResourceExhausted if a message exceeds `MAX_FRAME_BYTES`, or Unimplemented
+   * if it is compressed
    */
-  push(chunk: Buffer): readonly Buffer[] {
-    this.#pending.push(chunk)
-    this.#missingBytes -= chunk.length
-    if (this.#missingBytes > 0) return []
-    const bytes = this.#pending.length === 1 ? chunk : Buffer.concat(this.#pending)
-    const messages: Buffer[] = []
+  push(chunk: Buffer): readonly Uint8Array[] {
+    const bytes = this.#pending.length === 0 ? chunk : Buffer.concat([this.#pending, chunk])
+    const messages: Uint8Array[] = []
     let at = 0
     while (bytes.length - at >= PREFIX_BYTES) {
       const length = bytes.readUInt32BE(at + 1)
       if (bytes[at] !== 0)
         throw new StatusError('Unimplemented', 'compressed gRPC messages are not supported')
-      if (length > this.#maxBytes)
+      if (length > MAX_FRAME_BYTES)
         throw new StatusError(
           'ResourceExhausted',
-          `message is too large: ${length} bytes (limit ${this.#maxBytes})`,
+          `message is too large: ${length} bytes (limit ${MAX_FRAME_BYTES})`,
         )
       const end = at + PREFIX_BYTES + length
-      this.#missingBytes = end - bytes.length
-      if (this.#missingBytes > 0) break
+      if (end > bytes.length) break
       messages.push(bytes.subarray(at + PREFIX_BYTES, end))
       at = end
     }
-    this.#pending = at === bytes.length ? [] : [bytes.subarray(at)]
+    this.#pending = bytes.subarray(at)
     return messages
   }
 }

@@ -9,11 +9,10 @@ import { type Socket, connect } from 'node:net'
 import { splitAddress } from '../runtime/address.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Duplex } from '../runtime/duplex.ts'
-import { StatusError, messageOf } from '../runtime/errors.ts'
+import { StatusError, codeFromGrpc, messageOf } from '../runtime/errors.ts'
 import { type EndListener, EndSignal, Inbox } from '../runtime/listeners.ts'
 import { handshake } from './grpc-internals/client-credentials.ts'
 import { FrameReader, framed } from './raw-frame.ts'
-import { errorOfTrailers } from './status.ts'
 
 /** The connect timeout, the ping interval and the ping timeout. */
 const CONNECT_MS = 3_000
@@ -175,7 +174,9 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
   #statusOf(headers: http2.IncomingHttpHeaders): void {
     const status = headers['grpc-status']
     if (status === undefined) return
-    this.#settle(status === '0' ? undefined : errorOfTrailers(name => headers[name]?.toString()))
+    const code = Number(status)
+    const text = unescaped(String(headers['grpc-message'] ?? ''))
+    this.#settle(code === 0 ? undefined : new StatusError(codeFromGrpc(code), text))
   }
 
   /** Sends a ping, to detect a connection that was lost without reporting an error. */
@@ -243,5 +244,17 @@ class RawStream implements Duplex<Uint8Array, Bytes> {
     else if (error === undefined) this.#close(this.#session)
     else this.#destroy(this.#session)
     this.#end.emit(error)
+  }
+}
+
+/**
+ * Decodes gRPC's percent-encoding of non-ASCII text. Invalid input is returned unchanged, as the
+ * spec requires: "invalid values MUST NOT be thrown away".
+ */
+function unescaped(message: string): string {
+  try {
+    return decodeURIComponent(message)
+  } catch {
+    return message
   }
 }

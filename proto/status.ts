@@ -44,24 +44,6 @@ export function factsOf(trailer: (key: string) => string | undefined): ErrorDeta
   }
 }
 
-/** Returns the error of a call whose `grpc-status` trailer is not 0. */
-export function errorOfTrailers(trailer: (key: string) => string | undefined): StatusError {
-  const code = codeFromGrpc(Number(trailer('grpc-status')))
-  return new StatusError(code, unescaped(trailer('grpc-message') || code), factsOf(trailer))
-}
-
-/**
- * Decodes gRPC's percent-encoding of non-ASCII text. Invalid input is returned unchanged, as the
- * spec requires: "invalid values MUST NOT be thrown away".
- */
-function unescaped(message: string): string {
-  try {
-    return decodeURIComponent(message)
-  } catch {
-    return message
-  }
-}
-
 function decodeFaults(encoded: string): readonly FieldViolation[] | undefined {
   try {
     const list = JSON.parse(Buffer.from(encoded, 'base64').toString()) as readonly FieldViolation[]

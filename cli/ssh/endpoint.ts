@@ -1,13 +1,16 @@
 // Connects to a daemon's local sockets through SSH.
 import { request } from 'node:http'
 import type { ClientHttp2Session } from 'node:http2'
-import { Duplex } from 'node:stream'
+import { createServer } from 'node:net'
+import { Duplex, pipeline } from 'node:stream'
 import { callbackify } from 'node:util'
+import * as grpc from '@grpc/grpc-js'
 import type { Clock } from '../../runtime/clock.ts'
 import { socketPath, sshAddress } from '../contexts/address.ts'
 import { type SendRequest, dockerSocket } from '../docker-api.ts'
 import { withDockerProxy } from '../docker-proxy.ts'
 import { DEFAULT_HOST } from '../host.ts'
+import { listenPrivately } from '../private-socket.ts'
 import type { DaemonEndpoint } from '../remote.ts'
 import type { TunnelSocket } from './protocol.ts'
 import { openSession } from './session.ts'
@@ -37,7 +40,20 @@ export async function sshDaemon(
     ))
   const dial = async (socket: TunnelSocket): Promise<Duplex> =>
     (await session()).request({ ':method': 'CONNECT', ':authority': socket })
-  const close = (): void => closing.abort()
+  // grpc-js can only connect to an address, so it needs a local socket.
+  const control = await listenPrivately(
+    createServer(socket => {
+      socket.on('error', () => undefined)
+      dial('control').then(
+        stream => pipeline(socket, stream, socket, () => stream.destroy()),
+        () => socket.destroy(),
+      )
+    }),
+  )
+  const close = (): void => {
+    control.close()
+    closing.abort()
+  }
   await session().catch((error: unknown) => {
     close()
     throw error
@@ -52,7 +68,8 @@ export async function sshDaemon(
     })
   const origin = host.replace(/^(ssh:\/\/[^/]+).*/, '$1')
   return {
-    dial: () => dial('control'),
+    target: `unix:${control.path}`,
+    credentials: grpc.credentials.createInsecure(),
     send,
     dockerHost: `${origin}${dockerSocket(address.socket ?? socketPath(DEFAULT_HOST))}`,
     withDockerHost: work => withDockerProxy(send, work),

@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js'
-import { clientFor, unary } from '../../proto/call.ts'
-import type { GrpcClient } from '../../proto/grpc.ts'
+import { unary } from '../../proto/call.ts'
+import { clientFor, type GrpcClient } from '../../proto/grpc.ts'
 import { type ServiceSpec, type ServiceSpecInit, v1 } from '../../proto/index.ts'
 import { isReady } from '../../services/node/node.ts'
 import type { Host, Lab } from '../lab/lab.ts'

@@ -2,7 +2,8 @@
 // acknowledged.
 import * as grpc from '@grpc/grpc-js'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { clientFor, unary } from '../../proto/call.ts'
+import { unary } from '../../proto/call.ts'
+import { clientFor } from '../../proto/grpc.ts'
 import { v1 } from '../../proto/index.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import type { Host } from '../lab/host.ts'

@@ -2,7 +2,8 @@
 // daemon's priority, because the managers and agents keep all cores busy.
 import * as grpc from '@grpc/grpc-js'
 import { raisePriority } from '../../../daemon/process/priority.ts'
-import { clientFor, unary } from '../../../proto/call.ts'
+import { unary } from '../../../proto/call.ts'
+import { clientFor } from '../../../proto/grpc.ts'
 import { v1 } from '../../../proto/index.ts'
 import { serveParent } from '../child.ts'
 

@@ -1,7 +1,8 @@
 // What must hold after the gallery has been rolled back with its data.
 import * as grpc from '@grpc/grpc-js'
 import type { Test } from 'tap'
-import { clientFor, unary } from '../../../proto/call.ts'
+import { unary } from '../../../proto/call.ts'
+import { clientFor } from '../../../proto/grpc.ts'
 import { type Checkpoint, v1 } from '../../../proto/index.ts'
 import type { RunResult } from '../../lab/run.ts'
 import type { Cluster } from '../../support/cluster.ts'

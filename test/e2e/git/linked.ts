@@ -1,7 +1,8 @@
 // A stack that is deployed from a repository on Gitea, as its team sees it.
 import * as grpc from '@grpc/grpc-js'
 import { stringify } from 'yaml'
-import { clientFor, unary } from '../../../proto/call.ts'
+import { unary } from '../../../proto/call.ts'
+import { clientFor } from '../../../proto/grpc.ts'
 import { type GitAttempt, type GitLinkStatus, GitState, v1 } from '../../../proto/index.ts'
 import type { Changes, Repository } from '../../lab/gitea-repository.ts'
 import type { RunResult } from '../../lab/run.ts'
