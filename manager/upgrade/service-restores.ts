@@ -1,7 +1,7 @@
 // Release 0.6 copied a sole replica's volumes during an update, and restored them by itself if the
 // new task failed. A new leader turns those records into ordinary checkpoints, and a restore that
 // has begun into a rollback with data that stops only its service.
-// @see docs/design/checkpoints.md#copies-of-one-service-from-an-earlier-release
+// @see docs/design/checkpoints.md#stored-copies-of-one-service
 import { make } from '../../proto/codec.ts'
 import { type Checkpoint, type Service, type Stack, v1 } from '../../proto/index.ts'
 import type { Clock } from '../../runtime/clock.ts'

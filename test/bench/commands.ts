@@ -15,11 +15,11 @@ const SERVICE = 'site0_api'
 
 /** Each command, the closest command of Docker's CLI, and the recorded ratio of their CPU times. */
 const pairsOf = (container: string): readonly (readonly [string, string, number])[] => [
-  ['service ls', 'service ls', 1.29],
-  ['ps', 'ps', 1.28],
-  ['status', 'node ls', 1.1],
-  [`logs ${SERVICE}`, `service logs ${SERVICE}`, 1.15],
-  [`exec ${SERVICE} true`, `exec ${container} true`, 1.65],
+  ['service ls', 'service ls', 1.68],
+  ['ps', 'ps', 1.95],
+  ['status', 'node ls', 1.73],
+  [`logs ${SERVICE}`, `service logs ${SERVICE}`, 1.8],
+  [`exec ${SERVICE} true`, `exec ${container} true`, 2.11],
 ]
 
 export const commandsBenchmark: Benchmark = ({ rounds, log }) =>

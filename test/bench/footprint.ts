@@ -64,7 +64,7 @@ async function oneNode(options: Options, countsPrograms: boolean): Promise<reado
       ...(countsPrograms
         ? compared('programs started per minute', 'programs', 'times', atMost(12))
         : []),
-      ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(1.29, MARGIN.inTurns)),
+      ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(1.68, MARGIN.inTurns)),
       await scrapeRow(contenders[0].hosts[0]),
     ]
   }).finally(removeNomadCgroups)

@@ -21,9 +21,6 @@ const GENERAL = {
     'docs/decisions/0015-finishing-an-upgrade.md: Question',
     'docs/decisions/0015-finishing-an-upgrade.md: Consequences',
   ],
-  'the source links to the heading': [
-    'docs/design/checkpoints.md: Copies of one service from an earlier release',
-  ],
 }
 
 const NUMBERS = RELEASES.map(({ version }) => RegExp.escape(version.replace(/\.\d+$/, ''))).join(
