@@ -183,10 +183,11 @@ async function createHttpsServer(
   const [http1] = server.listeners('secureConnection')
   server.removeAllListeners('secureConnection')
   server.on('secureConnection', socket => {
-    if (socket.alpnProtocol !== 'h2') return void http1?.call(server, socket)
-    // An HTTP/2 client that closes its side has gone, even if it was killed before its GOAWAY.
-    socket.allowHalfOpen = false
-    command(socket)
+    if (socket.alpnProtocol === 'h2') {
+      // An HTTP/2 client that closes its side has gone, even if it was killed before its GOAWAY.
+      socket.allowHalfOpen = false
+      command(socket)
+    } else http1?.call(server, socket)
   })
   allowHalfOpen(server)
   limitConnections(server, new ResourcePool(deps.registry, 'https_connections'))

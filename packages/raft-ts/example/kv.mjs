@@ -109,7 +109,7 @@ const ROUTES = {
   'DELETE members': async member => (await node.removeMember(Number(member))) ?? true,
 }
 
-const server = createServer(async (request, response) => {
+async function respond(request, response) {
   const [, kind, name = ''] = request.url.split('/').map(decodeURIComponent)
   try {
     const answer = await ROUTES[`${request.method} ${kind}`]?.(name, await text(request))
@@ -120,11 +120,15 @@ const server = createServer(async (request, response) => {
     response.statusCode = error instanceof RaftError ? 503 : 500
     response.end(JSON.stringify({ code: error.code, leader: error.leader, message: error.message }))
   }
-})
+}
+
+const server = createServer((request, response) => void respond(request, response))
 server.listen(Number(port), '127.0.0.1', () => console.log(`member ${id} serves port ${port}`))
 
-process.once('SIGTERM', async () => {
+async function stop() {
   server.close()
   await node.stop()
   await transport.close()
-})
+}
+
+process.once('SIGTERM', () => void stop())
