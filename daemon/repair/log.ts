@@ -55,7 +55,7 @@ export async function repairManager(deps: RepairDeps): Promise<void> {
     write(
       `Repaired: the log now ends at entry ${lastIndex}. The original files were moved to ${aside}\n`,
     )
-    write(adviceText(plan))
+    write(adviceText(plan, member.raftId))
   } catch (error) {
     throw fromRaftError(error, () => undefined)
   }
@@ -87,9 +87,10 @@ function planText({ damage, lastIndex, snapshotIndex }: Repair): string {
   return `${file} is damaged at byte ${offset}: ${detail}.\n${kept}  lost: ${lost}${whole}\n`
 }
 
-function adviceText({ members }: Repair): string {
+function adviceText({ members }: Repair, raftId: number): string {
   const voters = members.filter(member => !member.learner)
-  if (voters.length === 0)
+  // A list without this manager is from before it joined, so it says nothing about today's.
+  if (!voters.some(({ id }) => id === raftId))
     return 'The list of managers was among the lost entries. If the cluster has other managers, demote and remove this node on one of them. Then start the daemon here, run skein swarm leave --force, and join again. If there are no other managers, restore the cluster from a backup: skein cluster restore FILE\n'
   if (voters.length === 1) return 'This is the only manager. You can now start its daemon.\n'
   return `This is one of ${voters.length} managers. It has lost entries and votes that it may have acknowledged, so it should not resume with this log while the other managers have quorum. On one of them, demote and remove this node. Then start the daemon here, run skein swarm leave --force, and join again.\n`

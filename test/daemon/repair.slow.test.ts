@@ -149,6 +149,19 @@ t.test('when the list of managers is lost, the advice is not to continue alone',
   t.match(said, /The list of managers was among the lost entries.*join again.*cluster restore/)
 })
 
+t.test('a list of managers from before this one joined counts as lost', async t => {
+  const dataDir = t.testdir()
+  const { segment } = await aManager(dataDir)
+  const founder = await memberState(systemFs, dataDir, systemRandom)
+  const file = { fs: systemFs, dataDir, random: systemRandom }
+  await writeMember(file, { ...founder, raftId: founder.raftId + 1 })
+  const bytes = readFileSync(segment)
+  const at = bytes.lastIndexOf('RAFT') - 20
+  bytes[at] = (bytes[at] ?? 0) ^ 1
+  writeFileSync(segment, bytes)
+  t.match((await repair(dataDir, true)).said, /The list of managers was among the lost entries/)
+})
+
 t.test('without a manager there is nothing to repair', async t => {
   t.match(await repair(t.testdir(), true), { asked: 0, said: /does not contain manager state/ })
 })
