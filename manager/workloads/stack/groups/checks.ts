@@ -1,5 +1,5 @@
 // An inferred group depends on its members' images and volumes, so an edit can dissolve it.
-// @see docs/design/groups.md#leaving-a-group
+// @see docs/design/groups.md#changing-a-group
 import type { Node, Service } from '../../../../proto/index.ts'
 import { namesText } from '../../../../services/format/counted.ts'
 import { groupOf, groupsOf, type MemberGroup } from '../../../../services/group/group.ts'
