@@ -40,7 +40,7 @@ export const LIMITS = {
    * would exhaust the managers' memory.
    */
   replicas: { most: 100_000, what: 'tasks of one service' },
-  objects: { most: 100_000, what: 'objects of each kind (services, networks, secrets and so on)' },
+  objects: { most: 100_000, what: 'objects of each kind except tasks, such as services' },
   mounts: { most: 2_000, what: 'mounts of a service' },
   routes: { most: 5_000, what: 'routes of a service or of a container' },
   routePathBytes: { most: 512, what: 'path of a route' },

@@ -1,6 +1,7 @@
 // Generates docs/reference/limits.md from the limit tables that the managers enforce.
 import { GIT_LIMITS, mebibytes } from '../../daemon/git/limits.ts'
 import { DATA_MAX } from '../../manager/data/checkpoints/take.ts'
+import { MAX_TRANSACTION_BYTES } from '../../manager/state/store/wire.ts'
 import { PARTS_MAX } from '../../manager/workloads/stack/model/declared.ts'
 import { SET_ASIDE_MAX } from '../../manager/workloads/stack/undo/begin.ts'
 import { RESOURCE_LIMITS } from '../../runtime/resource-limits.ts'
@@ -40,14 +41,14 @@ updated, scaled, rolled back and moved to another node.
 
 ${table(['quantity', 'limit'], rows)}
 
-A stack can declare ${PARTS} services, ${PARTS} volumes, and ${PARTS} networks, secrets and configs together.
-The changes of one \`stack deploy\` are limited to 1.5 MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
+A stack can declare ${PARTS} services, ${PARTS} volumes, ${PARTS} relative paths, and ${PARTS} networks, secrets and configs together.
+The changes of one \`stack deploy\` are limited to ${MAX_TRANSACTION_BYTES / 2 ** 20} MiB in total. To deploy a larger stack, first deploy a file with some of its objects, without \`--prune\`, and then the full file.
 
 A [checkpoint](../workloads/checkpoints.md) covers at most ${DATA_MAX} volumes and paths, counting each node's copy. A stack can \`keep\` ${KEEP_MAX} checkpoints, and the set-aside data of ${SET_ASIDE_MAX} rollbacks.
 
-A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps the results of about 20 detached ones.
+A stack can run 20 [one-off commands](../workloads/run.md) at a time, and keeps the results of about 20 detached ones for a day.
 
-Concurrent large requests are read one at a time, because each uses several times its size in a manager's memory. A request that has to wait
+Large requests share [a budget](#open-connections-streams-and-queues), because each uses several times its size in a manager's memory. A gRPC request that has to wait
 for more than 5 seconds is rejected with \`Unavailable\`. The rejected request has no effect, so it is safe to retry.
 
 The payload of a Git webhook is limited to 25 MiB, and must arrive within 30 seconds.
@@ -66,6 +67,7 @@ The limits include submodules and LFS files. A commit that needs more is not dep
 | time for builds and uploads, without the rollout | ${GIT_LIMITS.deployMs / 60_000} minutes |
 | output of a deploy; lines are cut after ${GIT_LIMITS.lineCharacters.toLocaleString('en-US')} characters | ${mebibytes(GIT_LIMITS.outputBytes)} |
 | memory of each process on the manager; builds run on the builder node | ${mebibytes(GIT_LIMITS.memoryBytes)} |
+| temporary files in each sandbox on the manager | ${mebibytes(GIT_LIMITS.temporaryBytes)} |
 
 ## Log archive
 | quantity | limit |
@@ -85,7 +87,7 @@ ${table(['quantity', 'limit'], compose)}
 ## Open connections, streams and queues
 Each daemon reports these resources as \`skein_resource_in_use{resource}\` and \`skein_resource_limit{resource}\`. If a limit applies to each
 listener, agent or network separately, the gauge shows the highest usage. The [alert](../operations/monitoring.md#alerting-rules) \`SkeinResourceNearLimit\` fires when
-usage stays above 80% of a limit for 10 minutes, except for the backup, copy and container start queues, which are full in normal use. Usage
+usage stays above 80% of a limit for 10 minutes, except for the queues of backups, copies, data checks and container starts, which are full in normal use. Usage
 that keeps growing on an idle cluster indicates a leak. For resources that reject or drop work when they are full, you can change the limit with the daemon option [\`resource-limits\`](configuration.md).
 
 ${table(['resource', 'description', 'limit', 'per', 'when full'], resources)}
