@@ -1,7 +1,14 @@
 // Predicts what happens if an update fails, by applying the rules of the automatic rollback to the
 // tasks that the update would start.
 // @see docs/design/fallback.md
-import { type Service, type ServiceEffects, v1 } from '../../../../proto/index.ts'
+import { make } from '../../../../proto/codec.ts'
+import {
+  type Service,
+  type ServiceEffects,
+  type Task,
+  TaskState,
+  v1,
+} from '../../../../proto/index.ts'
 import { migrationJobOf } from '../../../../services/release/migrations.ts'
 import { hasSameImage } from '../../../../services/release/same-tasks.ts'
 import { isJob } from '../../../../services/service/service.ts'
@@ -44,7 +51,7 @@ export function failureOutcome(
   if (stopsForSteps && hooksOf(spec, 'before').some(hook => runsNewImage(hook, spec, workingSpec)))
     return OnFailure.DATA_MAY_BE_MIGRATED
   // These are the tasks as they will be once the new revision runs in every slot.
-  const tasks = runningTasks(tx, service).map(old => {
+  const tasks = tasksOfSlots(tx, service).map(old => {
     const { spec: task, specVersion, storage } = plannedSuccessor(old, service)
     return { ...old, spec: task, specVersion, storage }
   })
@@ -56,6 +63,19 @@ export function failureOutcome(
   })
   if (migrated.length > 0 || !mayReturn(service)) return OnFailure.DATA_MAY_BE_MIGRATED
   return runsMigration(tx, service) ? OnFailure.MIGRATION_RUNS : OnFailure.FALLS_BACK
+}
+
+/**
+ * Returns the running tasks. If there are none, as in a stopped stack, it returns placeholders for
+ * tasks that have started.
+ */
+function tasksOfSlots(tx: ReadTx, service: Service): readonly Task[] {
+  const running = runningTasks(tx, service)
+  if (running.length > 0) return running
+  const state = { desiredState: TaskState.RUNNING, status: { runningAtMs: 1 } }
+  const kept = service.keptVolumes?.slots ?? []
+  const slots = kept.length > 0 ? kept : [{ slot: 1, nodeId: '' }]
+  return slots.map(({ slot, nodeId }) => make(v1.Task, { slot, nodeId, ...state }))
 }
 
 function runsMigration(tx: ReadTx, service: Service): boolean {
