@@ -17,6 +17,7 @@ import {
   runScript,
 } from './local-copy/tools.ts'
 import { PRESERVE_FLAGS } from './rsync.ts'
+import { MEMORY_FILE_SYSTEMS } from './timestamps.ts'
 
 /** If the first pass takes longer than this, a second one shortens the pause. */
 export const CATCH_UP_MS = 2_000
@@ -164,7 +165,6 @@ export class LocalCopy {
     this.#stamps = result.stamps
     this.#bytes = result.bytes
     if (inUseAtS === undefined) await runScript(deps, pass, [FINISH, source, destination, names])
-    // A file system in memory never marks its pages as clean.
-    else this.#flush = ['tmpfs', 'ramfs'].includes(type) ? undefined : { atS: inUseAtS, device }
+    else this.#flush = MEMORY_FILE_SYSTEMS.includes(type) ? undefined : { atS: inUseAtS, device }
   }
 }

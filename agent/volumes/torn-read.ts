@@ -6,15 +6,19 @@ import { LONG_MS, runTool } from '../tools/run-tool.ts'
 import type { LocalEngineVolume } from './engine-volumes.ts'
 import type { UnverifiedSnapshot } from './restic/read.ts'
 import { FLUSHED_TAG, tagValue } from './restic/snapshots.ts'
+import { COARSE_TICK_S, cutoffsOf, TIMESTAMP_FUNCTIONS, unsettledTest } from './timestamps.ts'
 import type { TransferDeps } from './transfer.ts'
 
-/** File timestamps can lag behind the clock by one kernel tick. */
-const TICK_MS = 50
 const FILES_MAX = 5_000
-/** Prints the creation time (0 if unknown) and path of the files under $1 written since $2. */
-const WRITTEN = String.raw`LC_ALL=C find "$1" -ignore_readdir_race -type f -newerct "@$2" \
-  -newermt "@$2" -exec stat --printf '%.3W %n\0' {} + 2>/dev/null | head -z -n ${FILES_MAX}`
-const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f -newerct "@$2" \
+/**
+ * Prints the creation time (0 if unknown) and path of the files under $1 written since $2, or since
+ * $3 if timestamps are whole seconds.
+ */
+const WRITTEN = String.raw`${TIMESTAMP_FUNCTIONS}
+if has_whole_seconds "$1"; then since=$3; else since=$2; fi
+LC_ALL=C find "$1" -ignore_readdir_race -type f -newerct "@$since" -newermt "@$since" \
+  -exec stat --printf '%.3W %n\0' {} + 2>/dev/null | head -z -n ${FILES_MAX}`
+const CHANGED_BYTES = String.raw`find "$1" -ignore_readdir_race -type f $2 \
   -printf '%s\n' 2>/dev/null | awk '{ sum += $1 } END { printf "%.0f", sum }'`
 /**
  * Bounds on the read rate, in bytes per millisecond. The first pass appears slower than the disk if
@@ -26,7 +30,8 @@ const RATE_MAX = 1_000_000
 /**
  * Whether an existing file was modified in place, or a database's file was created. Appending
  * counts, because a file that has grown may also have been overwritten. Other new files do not,
- * such as uploads and files that are replaced by renaming.
+ * such as uploads and files that are replaced by renaming. Nor does a write that was already in
+ * progress: a power failure at the start could also have left any part of it.
  */
 export async function mayBeTorn(
   { commands, volumes }: Pick<TransferDeps, 'commands' | 'volumes'>,
@@ -34,8 +39,10 @@ export async function mayBeTorn(
   startedAtMs: number,
 ): Promise<boolean> {
   if (!(await volumes.running(name)).some(({ isWriter }) => isWriter)) return false
-  const since = ((startedAtMs - TICK_MS) / 1_000).toFixed(3)
-  const output = await runTool(commands, LONG_MS, shellCommand(WRITTEN, original, since))
+  const startedAtS = startedAtMs / 1_000
+  const cutoffs = [cutoffsOf(startedAtS), cutoffsOf(startedAtS, COARSE_TICK_S)]
+  const since = cutoffs.map(({ changedS }) => changedS.toFixed(3))
+  const output = await runTool(commands, LONG_MS, shellCommand(WRITTEN, original, ...since))
   const entries = output.split('\0').slice(0, -1)
   const fileOf = (entry: string): string => entry.slice(entry.indexOf(' ') + 1)
   // A volume that is a single file has no relative path.
@@ -46,14 +53,14 @@ export async function mayBeTorn(
   return entries.some(entry => Number.parseFloat(entry) * 1_000 <= startedAtMs)
 }
 
-/** Estimates how long it takes to read the files that have changed since the first pass began. */
+/** Estimates how long it takes to read the files that the first pass has left unsettled. */
 export async function rereadMs(
   { commands }: Pick<TransferDeps, 'commands'>,
   { path, original = path }: LocalEngineVolume,
   first: UnverifiedSnapshot,
   firstMs: number,
 ): Promise<number> {
-  const since = tagValue(first.tags, FLUSHED_TAG) ?? '0'
-  const bytes = await runTool(commands, LONG_MS, shellCommand(CHANGED_BYTES, original, since))
+  const unsettled = unsettledTest(Number(tagValue(first.tags, FLUSHED_TAG) ?? 0))
+  const bytes = await runTool(commands, LONG_MS, shellCommand(CHANGED_BYTES, original, unsettled))
   return Number(bytes) / Math.min(RATE_MAX, Math.max(RATE_MIN, first.totalBytes / firstMs))
 }

@@ -14,13 +14,12 @@ import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
 import { fillWithinReserve, type SpaceDeps } from './space.ts'
 import type { VolumeFileDeps } from './swap/files.ts'
+import { COARSE_TICK_S, cutoffsOf, TIMESTAMP_FUNCTIONS } from './timestamps.ts'
 import { Workspace } from './workspace.ts'
 
-/**
- * Safety margin for timestamp comparisons, because file timestamps have a granularity of a few
- * milliseconds and the clock may be adjusted.
- */
-const CLOCK_MARGIN_MS = 2_000
+/** Flushes the path $1, and prints a line if that cannot settle its files. */
+const FLUSH = `${TIMESTAMP_FUNCTIONS}
+flush "$1" && if is_in_memory "$1"; then echo memory; fi`
 
 export interface TransferDeps extends VolumeFileDeps {
   readonly clock: Clock
@@ -41,7 +40,7 @@ export async function offerVolume(
   name: string,
   { toNodeId, last }: OfferVolume,
 ): Promise<{ readonly offer: VolumeOffer; close(): Promise<void> }> {
-  const { clock, commands, fs, links, volumes } = deps
+  const { fs, links, volumes } = deps
   // Skip the check for the final copy, because earlier copies have already confirmed that rsync is
   // installed.
   if (!last) await requireRsync(deps)
@@ -49,12 +48,10 @@ export async function offerVolume(
     requireLocalVolume(volumes, name),
     last ? requireUnused(volumes, name) : undefined,
   ])
-  const atMs = clock.now() - CLOCK_MARGIN_MS
+  // The final copy skips the flush: no later copy will compare modification times, and flushing a
+  // busy disk would prolong the downtime.
+  const atMs = last ? 0 : await flush(deps, volume.original ?? volume.path)
   await volume.refresh?.()
-  // Flush first, because writes to memory-mapped files only update the modification time when they
-  // are flushed. The final copy skips the flush: no later copy will compare modification times, and
-  // flushing a busy disk would prolong the downtime.
-  if (!last) await runTool(commands, LONG_MS, ['sync', '-f', volume.path])
   const totalBytes = last ? 0 : await sizeOf(deps, volume.path)
   const solid = !last && (await hasNoSparseFiles(deps, volume.path))
   const seeded = !volume.isHostPath && (await hasRecord(deps, volume.path))
@@ -70,6 +67,13 @@ export async function offerVolume(
       await fs.remove(file)
     },
   }
+}
+
+/** @returns the modification time after which a file is unsettled, or 0 if all files are */
+async function flush({ clock, commands }: TransferDeps, path: string): Promise<number> {
+  const { writtenS } = cutoffsOf(clock.now() / 1_000, COARSE_TICK_S)
+  const isInMemory = (await runTool(commands, LONG_MS, shellCommand(FLUSH, path))) !== ''
+  return isInMemory ? 0 : Math.floor(writtenS * 1_000)
 }
 
 /**
@@ -94,7 +98,7 @@ export async function fetchVolume(
   const { fromNodeId, changedSinceMs, last, fromDirectory } = order.fetch
   const offer = requireOffer(order.fetch)
   if (!last) await requireRsync(deps)
-  const beganMs = deps.clock.now() - CLOCK_MARGIN_MS
+  const beganMs = deps.clock.now() - COARSE_TICK_S * 1_000
   const workspace = new Workspace(deps, order.volume, order.moveId)
   const path = await workspace.prepare(offer)
   await suspectChanged(deps, path, changedSinceMs)
@@ -149,7 +153,7 @@ const SUSPECT = '@1.000000007'
  * Changes the timestamp of files whose source may have been modified during the previous copy, so
  * that they are copied again. rsync skips files whose timestamps match, even if their content
  * differs.
- * @param sinceMs start time of the last complete copy, or 0 if there was none
+ * @param sinceMs the result of flush() for the last complete copy, or 0 if there was none
  */
 async function suspectChanged(deps: TransferDeps, path: string, sinceMs: number): Promise<void> {
   const newer = sinceMs > 0 ? ['-newermt', `@${seconds(sinceMs)}`] : []

@@ -2,7 +2,7 @@
 // because restic takes several times as long as a local copy to find those that have changed.
 // @see docs/design/volume-data.md#clones
 import { type LocalCopyDeps, runScript } from '../local-copy/tools.ts'
-import { HAS_EXACT_TIMES } from '../restic/read.ts'
+import { TIMESTAMP_FUNCTIONS } from '../timestamps.ts'
 
 /** With fewer entries, restic compares them in less than a second. */
 const ENTRIES_MIN = 10_000
@@ -15,7 +15,7 @@ const SPARE_SHARE = 0.5
  * Prints the number of entries under $1, their size, and the number of free inodes. It prints
  * nothing unless all are on the file system of $2, and an inventory can rely on their timestamps.
  */
-const MEASURE = `${HAS_EXACT_TIMES}
+const MEASURE = `${TIMESTAMP_FUNCTIONS}
 has_exact_times "$1" || exit 0
 sums=$(find "$1" -printf '%D %b\\n' 2>/dev/null | awk -v device="$(stat -c %d "$2")" '
   $1 != device { other = 1; exit } { blocks += $2 }

@@ -1,26 +1,16 @@
 // Decides what one pass of a local copy has to do.
 //
-// A file is unchanged if it has the inode and ctime that it had when it was copied. Two kinds of
-// write keep the ctime: one in the same clock tick as the previous write, and one to a
-// memory-mapped page that is already dirty. A flush makes all pages clean, so both can affect only
-// files whose ctime is later than the flush that preceded their copy. These are copied again.
-//
-// A write sets the ctime when it begins, and can last through both the flush and the copy. A
-// reflink waits for it, but an ordinary read on ext4 does not. Without reflinks, the files that
-// were written shortly before the flush are therefore copied again too.
+// A file is unchanged if it has the inode and ctime that it had when it was copied, and was settled
+// then (see ../timestamps.ts). A reflink waits for a write that is in progress, but an ordinary
+// read on ext4 does not.
 import { addTo } from '../../../runtime/collections.ts'
+import { COARSE_TICK_S, cutoffsOf, TICK_S } from '../timestamps.ts'
 import { type ListedEntry, parseEntry } from './listing.ts'
 
 /** From this size, a file gets its own tool, and is worth updating in place. */
 export const LARGE_BYTES: number = 8 * 2 ** 20
 /** A file that was written this recently will probably be written again before the last pass. */
 const BUSY_S = 10
-/** How long one write is assumed to last at most. */
-const WRITE_S = 10
-/** File timestamps can lag behind the clock by one kernel tick. */
-const TICK_S = 0.05
-/** The same for file systems that store only whole seconds. */
-const COARSE_TICK_S = 2
 
 /** When a file system was flushed. */
 export interface Flush {
@@ -91,9 +81,10 @@ function isCurrent({ entry, copied }: EntryPair, { flush, hasReflinks }: Situati
   if (entry.type === 'd') return copied?.type === 'd'
   if (copied?.stamp !== entry.stamp) return false
   if (entry.type !== 'f') return true
+  if (entry.device !== flush?.device) return false
   const tickS = /\.0+$/.test(entry.changed) ? COARSE_TICK_S : TICK_S
-  const marginS = tickS + (hasReflinks ? 0 : WRITE_S)
-  return entry.device === flush?.device && Number(entry.changed) < flush.atS - marginS
+  const { changedS, writtenS } = cutoffsOf(flush.atS, tickS)
+  return Number(entry.changed) < (hasReflinks ? changedS : writtenS)
 }
 
 /** @param others the other paths of the same inode */

@@ -3,6 +3,7 @@
 // the mtime, and a renamed directory. An inventory lists the original files with their inodes and
 // ctimes. Comparing it with the parent's inventory finds the files that restic might wrongly skip.
 import { dirname, resolve } from 'node:path'
+import { TIMESTAMP_FUNCTIONS, unsettledTest } from '../timestamps.ts'
 import type { ResticCache } from './cache.ts'
 import type { ResticProcess, RunOptions } from './process.ts'
 
@@ -14,12 +15,15 @@ const PATTERNS_MAX = 1_000
 const SPECIAL = /[$*?[\]\\\s\p{Cc}\ufffd]+/gu
 
 /**
- * Lists the files under $4… in the directory $1, to $2/new. A file that has changed since the flush
- * at $3 can change again without a new ctime, so its entry equals that of no other inventory.
+ * Lists the files under $5… in the directory $1, to $2/new, if their timestamps are exact. A file
+ * that matches the test $4 was unsettled at the flush at $3, so its entry equals that of no other
+ * inventory.
  */
-const TAKE = String.raw`cd "$1" && mkdir -p "$2" || exit
-out=$2/new flushed=$3; shift 3
-{ find "$@" -ignore_readdir_race -type f \( -newerct "@$flushed" -printf "$flushed" -o -true \) \
+const TAKE = String.raw`${TIMESTAMP_FUNCTIONS}
+cd "$1" && mkdir -p "$2" || exit
+out=$2/new flushed=$3 unsettled=$4; shift 4
+has_exact_times . || { rm -f "$out"; exit; }
+{ find "$@" -ignore_readdir_race -type f \( $unsettled -printf "$flushed" -o -true \) \
     -printf '- %C@ %T@ %i %s %p\0' 2>&1 >"$out" || [ $? = 1 ] || echo failed
 } | grep -qv 'No such file or directory$' && rm -f "$out"; true`
 /**
@@ -63,7 +67,9 @@ export class Inventory {
   /** Lists the files, either before restic reads them or in the pause in which they are cloned. */
   async take(options: RunOptions): Promise<void> {
     const { directory, siblings, flushed } = this.#subject
-    const args = [directory, this.#cache.inventory, flushed, '.', ...siblings.map(at => `../${at}`)]
+    const paths = ['.', ...siblings.map(name => `../${name}`)]
+    const unsettled = unsettledTest(Number(flushed))
+    const args = [directory, this.#cache.inventory, flushed, unsettled, ...paths]
     await this.#restic.script('listing files', TAKE, args, options)
   }
 

@@ -1,12 +1,11 @@
 // Reads a directory into an unverified snapshot.
 //
-// restic skips a file whose inode, size, mtime and ctime match the parent snapshot. Two kinds of
-// write change none of these: a write in the same clock tick as the previous write, and a write to
-// a memory-mapped page that is already dirty. A flush makes all pages clean, so both kinds can
-// affect only files whose ctime is later than the last flush before the parent snapshot was read.
-// These files are given a new ctime, which makes restic read them again.
+// restic skips a file whose inode, size, mtime and ctime match the parent snapshot, although it may
+// have changed if it was unsettled when that snapshot was read (see ../timestamps.ts). These files
+// are given a new ctime, which makes restic read them again.
 import { StatusError } from '../../../runtime/errors.ts'
 import type { CommandResult } from '../../tools/commands.ts'
+import { cutoffsOf, TICK_S, TIMESTAMP_FUNCTIONS, unsettledTest } from '../timestamps.ts'
 import { type ReadError, readErrorsOf } from './errors.ts'
 import type { Inventory } from './inventory.ts'
 import { runLocking } from './locks.ts'
@@ -27,32 +26,23 @@ const BACKUP = ['backup', '--json', '--host', 'skein']
 /** restic's exit code when some files could not be included in the snapshot. */
 const INCOMPLETE = 3
 /**
- * Upper bound on the length of a kernel tick, in seconds. File timestamps can lag behind the clock
- * by up to one tick.
- */
-const TICK_S = 0.05
-
-/** Defines a test that fails in memory, and on a filesystem with one-second resolution. */
-export const HAS_EXACT_TIMES = `has_exact_times() {
-  case "$(stat -f -c %T "$1") $(stat -c %.9Z "$1")" in tmpfs* | ramfs* | *.000000000) false; esac
-}`
-/**
- * Updates the ctime of the files under $1 that have changed since $2, by setting their access time.
+ * Updates the ctime of the files under $1 that match the test $3, by setting their access time.
  * The -execdir and -h options avoid following any symbolic link that a container creates
- * concurrently. Prints "all" if timestamps are not exact, after the clock was set back, or after an
- * error.
+ * concurrently. Prints "all" if timestamps are not exact, if the clock was set back to before $2,
+ * or after an error.
  */
 const MARK_RECENT = String.raw`export PATH=/usr/bin:/bin
-${HAS_EXACT_TIMES}
+${TIMESTAMP_FUNCTIONS}
 has_exact_times "$1" || { echo all; exit; }
 [ "$(date +%s)" -ge "${'$'}{2%.*}" ] || { echo all; exit; }
-find "$1" -ignore_readdir_race -type f -newerct "@$2" -execdir touch -a -c -h {} + 2>&1 |
+find "$1" -ignore_readdir_race -type f $3 -execdir touch -a -c -h {} + 2>&1 |
   grep -qv 'No such file or directory$' && echo all; true`
 /**
  * Shell script that prints a timestamp later than any ctime set by MARK_RECENT, then flushes the
  * filesystem.
  */
-const FLUSH = `sleep ${2 * TICK_S} && date +%s.%N && sync -f "$1"`
+const FLUSH = `${TIMESTAMP_FUNCTIONS}
+sleep ${2 * TICK_S} && date +%s.%N && flush "$1"`
 /** Prints the tags that describe the directory $1. */
 const DESCRIBE = String.raw`stat -c '${ROOT_TAG}%u:%g:%a' "$1" || exit
 archive() { tar --xattrs --xattrs-include='*' --no-recursion -C "$1" -cf - .; }
@@ -118,7 +108,7 @@ export async function flush(
   directory: string,
   options: RunOptions,
 ): Promise<string> {
-  return (Number(await restic.script('sync', FLUSH, [directory], options)) - TICK_S).toFixed(3)
+  return Number(await restic.script('sync', FLUSH, [directory], options)).toFixed(3)
 }
 
 /** @throws StatusError if a file cannot be read or restic fails */
@@ -141,7 +131,7 @@ export async function readDirectory(
     hasParent &&
     !inventory &&
     (after !== undefined || given.readAll !== true) &&
-    (await script('finding changes', MARK_RECENT, since)) === ''
+    (await script('finding changes', MARK_RECENT, since, unsettledTest(Number(since)))) === ''
   const flushed = inventory?.flushed ?? (after ? since : await flush(restic, directory, options))
   const described = (await script('reading attributes', DESCRIBE)).trim().split('\n')
   const tags = [...given.tags, ...described, `${FLUSHED_TAG}${flushed}`, UNVERIFIED_TAG]
@@ -169,7 +159,8 @@ export async function readDirectory(
   }
   let result = await run([...backup, ...base])
   const errors = readErrorsOf(result.stderr)
-  await requireVanished(restic, errors, [directory, flushed], options)
+  const startedAt = cutoffsOf(Number(flushed)).changedS.toFixed(3)
+  await requireVanished(restic, errors, [directory, startedAt], options)
   if (result.code !== 0 && result.stderr.includes('snapshot is empty')) {
     const placeholder = ['--tag', EMPTY_TAG, '--stdin', '--stdin-filename', '.skein-empty']
     result = await runLocking(restic, [...backup, ...placeholder], {

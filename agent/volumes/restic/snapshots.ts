@@ -26,10 +26,11 @@ export const ROOT_TAG = 'root='
  */
 export const ATTRIBUTES_TAG = 'root-attributes='
 /**
- * Tag that stores a timestamp in seconds. Every write made before that time had been flushed to
- * disk by the time the backup read the files.
+ * Tag that stores when the flush began that preceded the backup, in Unix seconds. Only a snapshot
+ * with this tag can be a parent. Those with the tag `flushed=`, which 0.6 set, may have missed a
+ * write that was in progress, or have inherited such a file.
  */
-export const FLUSHED_TAG = 'flushed='
+export const FLUSHED_TAG = 'flushed-at='
 /** Tag that stores the ID of the cluster that made the snapshot. Not set before 0.5. */
 export const CLUSTER_TAG = 'cluster='
 

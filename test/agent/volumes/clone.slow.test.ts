@@ -19,8 +19,11 @@ import { mappedWriter } from './restic/mapped.ts'
 import { directoryNode, type Side } from './two-nodes.ts'
 
 const LARGE_BYTES = 40_000_000
-/** The large file compresses well, so only reading the volume can account for its size. */
-const FILL = `yes | head -c ${LARGE_BYTES} > large
+/**
+ * The large file compresses well, so only reading the volume can account for its size. It is old,
+ * because a file that was written in the ten seconds before a backup is read again by the next.
+ */
+const FILL = `yes | head -c ${LARGE_BYTES} > large; touch -d -1hour large
 mkdir one two ../.skein-seed; echo record > ../.skein-seed/record
 for name in one/f two/f mapped 'o $dd [*]é' app.db; do head -c 5000 /dev/urandom > "$name"; done
 touch -d '2020-01-01 00:00:00.5' one/f two/f o\\ *; ln app.db linked; chown 7:8 .; sleep 0.2`

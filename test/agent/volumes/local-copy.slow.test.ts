@@ -9,6 +9,7 @@ import { type Commands, hostCommands } from '../../../agent/tools/commands.ts'
 import { LocalCopy, supportsReflinks } from '../../../agent/volumes/local-copy.ts'
 import { systemPinDirectory } from '../../../runtime/pinned-file.ts'
 import { aDisk, describeTree, type DiskType, sh } from './disks.ts'
+import { holdWrite } from './held-write.ts'
 
 const deps = { commands: hostCommands, pinDirectory: systemPinDirectory }
 const { signal } = new AbortController()
@@ -114,25 +115,11 @@ for line in sys.stdin: pages[0:1] = line[0].encode(); print(flush=True)`
 t.test('a write that lasts through the flush and the copy is copied', async t => {
   const { source, copy } = aSource(t, 'ext4')
   sh(source, 'head -c 4096 /dev/urandom > slow')
-  // The write's buffer is a page that the kernel cannot read until the userfaultfd is closed.
-  const program = `import ctypes, fcntl, mmap, os, platform, struct, sys, threading
-faults = ctypes.CDLL(None).syscall({'x86_64': 323, 'aarch64': 282}[platform.machine()], 0)
-fcntl.ioctl(faults, 0xc018aa3f, struct.pack('3Q', 0xaa, 0, 0))
-page = mmap.mmap(-1, mmap.PAGESIZE, mmap.MAP_PRIVATE)
-address = ctypes.addressof(ctypes.c_char.from_buffer(page))
-fcntl.ioctl(faults, 0xc020aa00, struct.pack('4Q', address, mmap.PAGESIZE, 1, 0))
-threading.Thread(target=os.write, args=(os.open('slow', os.O_WRONLY), page)).start()
-os.read(faults, 32); print(flush=True); sys.stdin.read(); os.close(faults)`
-  const writer = spawn('python3', ['-c', program], { cwd: source })
   const local = new LocalCopy(deps, source, copy)
-  try {
-    await once(writer.stdout, 'data', { signal: AbortSignal.timeout(30_000) })
-    await setTimeout(200)
+  {
+    await using _ = await holdWrite(`${source}/slow`)
     await local.update(IN_USE)
-  } finally {
-    writer.stdin.end()
   }
-  await once(writer, 'close')
   t.not(sh(copy, 'cksum slow'), sh(source, 'cksum slow'), 'the first pass has the old content')
   await local.update(LAST)
   t.equal(sh(copy, 'cksum slow'), sh(source, 'cksum slow'))

@@ -45,7 +45,8 @@ await withEachRestic(t, t => {
       const f = new Fixture(t)
       const write = mappedWriter(t)
       const mapped = f.write('mapped', '0000')
-      f.write('unchanged', 'x')
+      // A file that was written in the ten seconds before a pass is read again.
+      utimesSync(f.write('unchanged', 'x'), 1_000, 1_000)
       utimesSync(join(f.data, 'file'), 1_000, 1_000)
       let [value, summary] = [0, '']
       // The memory-mapped page is already dirty when restic reads the file, so the next write does

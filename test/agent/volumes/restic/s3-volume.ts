@@ -1,6 +1,6 @@
 // A volume that the agent's code backs up to S3, pausing its one container.
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { backupVolumes } from '../../../../agent/volumes/backup.ts'
 import type { VolumeLinks } from '../../../../agent/volumes/links.ts'
@@ -37,10 +37,13 @@ export class S3Volume {
     node.volumes.users.add('db')
   }
 
+  /** The file appears an hour old, so that only the next backup reads it. */
   write(name: string, content: Buffer | string = randomBytes(4_000)): void {
     const path = join(this.node.path('db'), name)
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, content)
+    const time = new Date(Date.now() - 3_600_000)
+    utimesSync(path, time, time)
   }
 
   async restore(snapshot = ''): Promise<void> {
