@@ -8,6 +8,7 @@ import { renderObject } from '../output/object.ts'
 import { type ReportFlags, formatOption, requirePlanForFormat } from '../output/report.ts'
 import { ownRelease, releaseText } from '../release.ts'
 import { installSources, packageOption } from '../remote/sources.ts'
+import { changesReport, changesText, findChanges } from '../upgrade/changed-defaults/report.ts'
 import { checkHosts } from '../upgrade/hosts.ts'
 import { checkUpgrade, releaseOf, type UpgradeClusterState, upgradeOrder } from '../upgrade/plan.ts'
 import { requireNoBlockers, loadClusterState, upgradeNodes } from '../upgrade/run.ts'
@@ -30,11 +31,14 @@ interface UpgradeFlags extends ReportFlags, WaitFlags {
 export function command(context: CommandContext): Command {
   return new Command('upgrade')
     .description('Upgrade all nodes to this version of Skein over SSH, one node at a time')
-    .option('--dry-run', 'show the order in which nodes would be upgraded, without upgrading them')
+    .option(
+      '--dry-run',
+      'show the order of the nodes, and log in to each host to list what the changed defaults affect, without upgrading',
+    )
     .addOption(
       new Option(
         '--verify',
-        'with --dry-run: also verify that this version can read the cluster state, log in to each host, and report anything that blocks the upgrade',
+        'with --dry-run: also verify that this version can read the cluster state, and report anything on the hosts that blocks the upgrade',
       ).implies({ dryRun: true }),
     )
     .addOption(new Option('--check').implies({ dryRun: true, verify: true }).hideHelp())
@@ -70,11 +74,13 @@ export function command(context: CommandContext): Command {
       const targets = isOrderOnly ? [] : await checkHosts(quiet, outdated, options)
       const order = isOrderOnly ? outdated : targets.map(({ node }) => node)
       const blockers = [...faults, ...targets.flatMap(target => target.faults)]
-      if (flags.format !== undefined) {
+      const changes = flags.dryRun && (await findChanges(context, api, input.nodes, options))
+      if (changes && flags.format !== undefined) {
         const report = { ...orderReport(context, order), Blockers: blockers, Notes: notes }
-        context.stdout.write(renderObject(report, flags.format))
+        context.stdout.write(renderObject({ ...report, ...changesReport(changes) }, flags.format))
       } else if (flags.dryRun === true) showOrder(context, order)
       for (const note of notes) quiet.stdout.write(`Note: ${note}.\n`)
+      if (changes && flags.format === undefined) context.stdout.write(changesText(changes))
       requireNoBlockers(blockers)
       if (flags.dryRun === true) return
       await upgradeNodes(context, api, targets, timeoutOf(flags))

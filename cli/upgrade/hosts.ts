@@ -12,7 +12,7 @@ import { type Shell, sshTo } from '../remote/shell.ts'
 import type { InstallSource } from '../remote/sources.ts'
 
 /** The number of concurrent logins. A jump host's sshd drops connections beyond ten by default. */
-const LOGINS_MAX = 8
+export const LOGINS_MAX = 8
 const THIS_HOST: Shell = { name: 'this host', argv: ['sh', '-c'] }
 
 export interface UpgradeOptions {
@@ -44,11 +44,12 @@ export async function checkHosts(
   return targets.filter(target => target !== undefined)
 }
 
-async function checkHost(
+/** Returns a shell on the node's host, and the host's facts or the reason that it is unusable. */
+export async function logIn(
   context: CommandContext,
   node: Node,
   { ssh, sshUser, sources, self }: UpgradeOptions,
-): Promise<UpgradeTarget | undefined> {
+): Promise<{ readonly shell: Shell; readonly host: ProbedHost | string }> {
   const depends = sources.flatMap(source => source.depends)
   const probe = (shell: Shell): Promise<ProbedHost | string> =>
     probeHost(context, shell, depends).catch(messageOf)
@@ -60,6 +61,18 @@ async function checkHost(
     host = await probe(shell)
   }
   context.interrupt.throwIfAborted()
+  if (typeof host !== 'string' && host.nodeId !== '' && host.nodeId !== node.id)
+    host = `${shell.name} is another node (${host.nodeId})`
+  return { shell, host }
+}
+
+async function checkHost(
+  context: CommandContext,
+  node: Node,
+  options: UpgradeOptions,
+): Promise<UpgradeTarget | undefined> {
+  const { sources } = options
+  const { shell, host } = await logIn(context, node, options)
   const target = (faults: readonly string[], source?: InstallSource): UpgradeTarget => ({
     node,
     shell,
@@ -67,8 +80,6 @@ async function checkHost(
     faults: faults.map(fault => `${nodeName(node)}: ${fault}`),
   })
   if (typeof host === 'string') return target([host])
-  if (host.nodeId !== '' && host.nodeId !== node.id)
-    return target([`${shell.name} is another node (${host.nodeId})`])
   const own = ownRelease(context)
   if (isSameRelease(host.running, own)) return undefined
   if (isSameRelease(host.installed, own) && host.isUnitActive) return target([])

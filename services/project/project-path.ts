@@ -30,6 +30,11 @@ export function pathBelow(name: string, directory: string): string | undefined {
   return rest === undefined || isAbove(rest) ? undefined : rest
 }
 
+/** Whether the name is that of the project directory, or of one of its parents. */
+export function containsProject(name: string): boolean {
+  return /^(?:\.|\.\.(?:\/\.\.)*)$/.test(name)
+}
+
 /** Returns the key that identifies a project path in PathCopy.projectPaths. */
 export function projectKey(stack: string, name: string): string {
   return `${stack}:${name}`

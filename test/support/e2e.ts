@@ -11,6 +11,7 @@ import { Cluster, type ClusterOptions } from './cluster.ts'
  */
 const SUBNETS: Readonly<Record<string, string>> = {
   member: '10.80.1',
+  defaults: '10.80.108',
   failure: '10.80.2',
   service: '10.80.3',
   trust: '10.80.4',

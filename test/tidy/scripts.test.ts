@@ -52,6 +52,7 @@ const PROBED: Readonly<Record<string, string>> = {
   'cli/remote/install.ts': 'apt-get dnf',
   'cli/remote/probe.ts': 'docker dpkg-query getconf skein systemctl',
   'cli/remote/shell.ts': 'sudo',
+  'cli/upgrade/changed-defaults/hosts.ts': 'iptables ss',
   'cli/upgrade/run.ts': 'systemctl',
   'deploy/package/debian/postinst': 'systemctl',
   'deploy/package/debian/postrm': 'systemctl',

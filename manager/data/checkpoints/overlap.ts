@@ -19,15 +19,13 @@ import {
   pathsOverlap,
 } from '../../../services/data/host-path.ts'
 import { nameOf } from '../../../services/kinds/object-names.ts'
-import { pathBelow } from '../../../services/project/project-path.ts'
+import { containsProject, pathBelow } from '../../../services/project/project-path.ts'
 import { holdsResources, isStandalone } from '../../../services/task/task.ts'
 import { requireUpgraded } from '../../state/peer-release.ts'
 import type { ReadTx } from '../../state/store/types.ts'
 import { stackOf } from '../../revisions/stacks.ts'
 
 const { Reason } = v1.UncoveredData
-/** The names of the project directory and its parents. */
-const CONTAINS_PROJECT = /^(?:\.|\.\.(?:\/\.\.)*)$/
 
 export interface StackPaths {
   readonly stack: string
@@ -75,11 +73,6 @@ export function overlapOf(tx: ReadTx, paths: StackPaths, volume: Volume): Overla
       ...excluded.map(each => ({ name: each.name, reason: Reason.EXCLUDED })),
     ],
   }
-}
-
-/** @param name see CheckpointData.name */
-export function containsProject(name: string): boolean {
-  return CONTAINS_PROJECT.test(name)
 }
 
 /** @throws StatusError FailedPrecondition if a node would ignore a scope, and replace everything */

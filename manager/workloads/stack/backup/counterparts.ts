@@ -5,14 +5,13 @@ import { failedPrecondition } from '../../../../runtime/errors.ts'
 import { PATH_LABEL } from '../../../../services/data/bound-volume.ts'
 import { claimsOfSpec } from '../../../../services/data/claims.ts'
 import { nameOf } from '../../../../services/kinds/object-names.ts'
-import { FILE_LABEL } from '../../../../services/project/project-path.ts'
+import { containsProject, FILE_LABEL } from '../../../../services/project/project-path.ts'
 import {
   type CopyNames,
   nameInCopy,
   objectNameInCopy,
   serviceKeyOf,
 } from '../../../../services/seal/names.ts'
-import { containsProject } from '../../../data/checkpoints/overlap.ts'
 import { servicesOf } from '../../../revisions/stacks.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { type BackedUpVolume, backedUpData } from './data.ts'

@@ -14,7 +14,7 @@ import { homeNodeId } from '../../../data/volumes/restore/state.ts'
 import { tasksUsing } from '../../../data/volumes/users.ts'
 import type { ReadTx } from '../../../state/store/types.ts'
 import { stackData } from '../../../data/checkpoints/coverage.ts'
-import { containsProject } from '../../../data/checkpoints/overlap.ts'
+import { containsProject } from '../../../../services/project/project-path.ts'
 import { withNodeNames } from '../../../data/checkpoints/records.ts'
 import { servicesOf } from '../../../revisions/stacks.ts'
 

@@ -2,7 +2,7 @@
 import type { RestoreMapping, Volume, VolumeSnapshot } from '../../../../../proto/index.ts'
 import { failedPrecondition } from '../../../../../runtime/errors.ts'
 import { nameOf } from '../../../../../services/kinds/object-names.ts'
-import { containsProject } from '../../../../data/checkpoints/overlap.ts'
+import { containsProject } from '../../../../../services/project/project-path.ts'
 import type { ReadTx } from '../../../../state/store/types.ts'
 import { counterparts } from '../../../../workloads/stack/backup/counterparts.ts'
 import { type BackedUpVolume, backedUpData } from '../../../../workloads/stack/backup/data.ts'
