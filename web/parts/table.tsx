@@ -1,4 +1,4 @@
-import { type ComponentChildren, isValidElement } from 'preact'
+import { type ComponentChildren, isValidElement, type VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { naturalCompare } from '../../services/format/natural.ts'
 import { useGradual } from './gradual.ts'
@@ -43,7 +43,6 @@ export function Table<T>({
 }: TableProps<T> & RowKeys<T>) {
   const [sorting, setSorting] = useState<{ readonly head: string; readonly isDown: boolean }>()
   const [showsAll, setShowsAll] = useState(false)
-  const drawn = useGradual(rows.length, 30)
   if (rows.length === 0)
     return isValidElement(empty) ? empty : <p class="soft no-rows">{empty ?? 'No items.'}</p>
   const by = columns.find(({ head }) => head === sorting?.head)?.sort
@@ -79,8 +78,8 @@ export function Table<T>({
             ))}
           </tr>
         </thead>
-        <tbody>
-          {shown.slice(0, drawn).map(row => (
+        <Body>
+          {shown.map(row => (
             <tr key={keyOf ? keyOf(row) : (row as { readonly id: string }).id}>
               {columns.map(column => (
                 <td key={column.head} class={classOf(column)} data-head={column.head}>
@@ -89,7 +88,7 @@ export function Table<T>({
               ))}
             </tr>
           ))}
-        </tbody>
+        </Body>
       </table>
       {shown.length < rows.length && (
         <button type="button" class="quiet" onClick={() => setShowsAll(true)}>
@@ -98,6 +97,11 @@ export function Table<T>({
       )}
     </div>
   )
+}
+
+/** Each batch reuses the elements of the earlier rows, so Preact does not render those again. */
+function Body({ children }: { readonly children: readonly VNode[] }) {
+  return <tbody>{children.slice(0, useGradual(children.length, 30))}</tbody>
 }
 
 function compare(a: string | number, b: string | number): number {
