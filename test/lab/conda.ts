@@ -20,9 +20,14 @@ export async function rcloneWithS3(log: (line: string) => void): Promise<string>
   return join(await condaPackage('rclone', log), 'bin/rclone')
 }
 
+/** Returns the directory in which condaPackage() stores a package. */
+export function condaPrefix(name: string): string {
+  return join(labRoot(), 'conda', name)
+}
+
 /** @returns the directory of a package, such as "rclone" or "restic=0.18" */
 export async function condaPackage(name: string, log: (line: string) => void): Promise<string> {
-  const prefix = join(labRoot(), 'conda', name)
+  const prefix = condaPrefix(name)
   const complete = join(prefix, '.complete')
   if (existsSync(complete)) return prefix
   if (!isOnPath('micromamba'))

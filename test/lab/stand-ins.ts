@@ -4,6 +4,7 @@
 // files from its directory in stand-ins/, if it has one.
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { condaPackage, condaPrefix } from './conda.ts'
 import { debianRootWith } from './debian-root.ts'
 import { type ImageConfig, imageJson, sha256 } from './images.ts'
 import { withInstallLock } from './install-lock.ts'
@@ -63,11 +64,16 @@ const IMAGES: readonly ImageConfig[] = [
   },
 ]
 
+interface StandInImage extends ImageConfig {
+  /** A package from conda-forge to add, for a version that Debian lacks. */
+  readonly conda?: string
+}
+
 export interface StandInSet {
   readonly suite: string
   readonly packages: readonly string[]
   readonly excluded: readonly string[]
-  readonly images: readonly ImageConfig[]
+  readonly images: readonly StandInImage[]
 }
 
 const WEB_APPLICATIONS: StandInSet = {
@@ -130,20 +136,44 @@ export const DJANGO_APPLICATION: StandInSet = {
     { tag: 'django:4', config: { Env: [`PATH=${PATH}`, 'LANG=C.UTF-8'], Cmd: ['python'] } },
     {
       tag: 'postgres:17',
-      config: {
-        Env: [
-          `PATH=/usr/lib/postgresql/17/bin:${PATH}`,
-          'LANG=C.UTF-8',
-          'PGDATA=/var/lib/postgresql/data',
-        ],
-        Entrypoint: ['docker-entrypoint.sh'],
-        Cmd: ['postgres'],
-        Volumes: { '/var/lib/postgresql/data': {} },
-        ExposedPorts: { '5432/tcp': {} },
-        StopSignal: 'SIGINT',
-      },
+      config: postgresConfig(
+        '/usr/lib/postgresql/17',
+        '/var/lib/postgresql/data',
+        '/var/lib/postgresql/data',
+      ),
     },
   ],
+}
+
+const POSTGRESQL_18 = 'postgresql=18'
+
+/** The Django application with two major versions of PostgreSQL. */
+export const POSTGRESQL_UPGRADE: StandInSet = {
+  ...DJANGO_APPLICATION,
+  images: [
+    ...DJANGO_APPLICATION.images,
+    {
+      tag: 'postgres:18',
+      conda: POSTGRESQL_18,
+      config: postgresConfig(
+        condaPrefix(POSTGRESQL_18),
+        '/var/lib/postgresql/18/docker',
+        '/var/lib/postgresql',
+      ),
+    },
+  ],
+}
+
+function postgresConfig(prefix: string, data: string, volume: string): ImageConfig['config'] {
+  return {
+    // The socket is in /tmp, because these layers have no directory in /run that postgres owns.
+    Env: [`PATH=${prefix}/bin:${PATH}`, 'LANG=C.UTF-8', `PGDATA=${data}`, 'PGHOST=/tmp'],
+    Entrypoint: ['docker-entrypoint.sh'],
+    Cmd: ['postgres'],
+    Volumes: { [volume]: {} },
+    ExposedPorts: { '5432/tcp': {} },
+    StopSignal: 'SIGINT',
+  }
 }
 
 export interface StandIns {
@@ -162,6 +192,7 @@ export async function standIns(
   set = WEB_APPLICATIONS,
 ): Promise<StandIns> {
   const root = await debianRootWith(set.packages, log, set.suite)
+  for (const { conda } of set.images) if (conda) await condaPackage(conda, log)
   const listing = 'cd "$0" && find . -type f -exec sha256sum {} + | sort'
   const files = await runOk(['sh', '-c', listing, filesOf('')])
   const key = sha256(Buffer.from(JSON.stringify([set.images, set.excluded, files]))).slice(0, 12)
@@ -205,6 +236,12 @@ async function build(set: StandInSet, root: string, archive: string): Promise<vo
       // repository.
       const options = ['--owner=0', '--group=0', '--mode=u=rwX,go=rX']
       const layers = new Map([['base.tar', base]])
+      if (image.conda) {
+        // A conda package works only at the path for which it was installed.
+        const [prefix, layer] = [condaPrefix(image.conda), `${name}-conda.tar`]
+        const atPrefix = `--transform=s,^\\.,.${prefix},S`
+        layers.set(layer, await pack(prefix, join(dir, layer), [...options, atPrefix]))
+      }
       if (existsSync(filesOf(name)))
         layers.set(`${name}.tar`, await pack(filesOf(name), join(dir, `${name}.tar`), options))
       const config = Buffer.from(JSON.stringify(imageJson(image, [...layers.values()])))

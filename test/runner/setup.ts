@@ -14,7 +14,12 @@ import { ensurePackages, LAB_PACKAGES, type Package } from '../lab/install.ts'
 import { PEBBLE_VERSIONS, pebblePrograms } from '../lab/pebble-versions.ts'
 import { resticDirectories } from '../lab/restic-versions.ts'
 import { installSops } from '../lab/sops.ts'
-import { CLUSTERED_APPLICATIONS, DJANGO_APPLICATION, preloadStandIns } from '../lab/stand-ins.ts'
+import {
+  CLUSTERED_APPLICATIONS,
+  DJANGO_APPLICATION,
+  POSTGRESQL_UPGRADE,
+  preloadStandIns,
+} from '../lab/stand-ins.ts'
 import { guestImage } from '../lab/vm/image.ts'
 import { installGenerator } from '../manual/site/build.ts'
 import { builtPackages } from '../support/packages.ts'
@@ -135,8 +140,13 @@ const DEPENDENCIES: readonly TestDependency[] = [
     fetch: log => preloadStandIns(testedEngines(), log, CLUSTERED_APPLICATIONS),
   },
   {
-    files: /^test\/e2e\/how-to\/(staging|trial)\./,
+    files: /^test\/e2e\/how-to\/(one-table|staging|trial)\./,
     fetch: log => preloadStandIns(testedEngines(), log, DJANGO_APPLICATION),
+  },
+  {
+    files: /^test\/e2e\/how-to\/postgresql\./,
+    conda: 'PostgreSQL 18',
+    fetch: log => preloadStandIns(testedEngines(), log, POSTGRESQL_UPGRADE),
   },
   {
     files: /^test\/e2e\/docker\/tools\./,

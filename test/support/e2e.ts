@@ -122,6 +122,8 @@ const SUBNETS: Readonly<Record<string, string>> = {
   'new-addresses': '10.80.166',
   staging: '10.80.125',
   trial: '10.80.129',
+  postgresql: '10.80.126',
+  'one-table': '10.80.127',
   placement: '10.80.113',
   'lost-node': '10.80.97',
   'sick-node': '10.80.231',

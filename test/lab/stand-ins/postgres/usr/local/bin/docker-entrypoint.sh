@@ -4,6 +4,14 @@
 set -euo pipefail
 [ "$1" = postgres ] || exec "$@"
 
+# Since version 18, the original image does not initialize its directory beside older data.
+for old in /var/lib/postgresql /var/lib/postgresql/data; do
+  if [ ! -s "$PGDATA/PG_VERSION" ] && [ -s "$old/PG_VERSION" ]; then
+    echo "$old has the data of PostgreSQL $(cat "$old/PG_VERSION")" >&2
+    exit 1
+  fi
+done
+
 if [ "$(id -u)" = 0 ]; then
   mkdir -p "$PGDATA" /run/postgresql
   find "$PGDATA" /run/postgresql ! -user postgres -exec chown postgres: {} +
@@ -18,6 +26,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   initdb --no-sync --auth trust --username "$user" --pwfile <(echo "$POSTGRES_PASSWORD")
   echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
   echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
+  echo "unix_socket_directories = '${PGHOST:-/run/postgresql}'" >>"$PGDATA/postgresql.conf"
   [ "$database" = postgres ] || postgres --single -F postgres <<<"CREATE DATABASE \"$database\""
 fi
 exec "$@"
