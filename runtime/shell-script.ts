@@ -6,8 +6,8 @@
 /** The programs that scripts call and that every node needs, by Debian package. */
 const BASE_PACKAGES = {
   coreutils: `base64 basename cat chmod chown comm cp cut date dd df dirname du env head id ln ls
-    mkdir mktemp mv nice readlink rm rmdir seq sha256sum sleep sort stat sync tail timeout touch tr
-    uname`,
+    mkdir mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail timeout
+    touch tr uname`,
   e2fsprogs: 'chattr',
   findutils: 'find xargs',
   grep: 'grep',

@@ -19,6 +19,8 @@ const IO_TIMEOUT_S = 120
 const MAX_ERROR_BYTES = 8 * 1024
 const UNWRITTEN_MAX_BYTES = 512 * 1024
 
+type Argv = readonly [string, ...string[]]
+
 /**
  * Acts as rsync's remote shell. It connects rsync's pipes to two pipes held by the agent, and exits
  * when the remote rsync exits. rsync reads two quotes in a quoted word as one.
@@ -53,10 +55,16 @@ export function moduleConfig(path: string): string {
 
 /** Serves a directory over `connection` until the peer has finished. */
 export function serveRsync(configFile: string, connection: Duplex, isInUse: boolean): void {
-  const [program, ...args] = command(
-    ['--server', '--daemon', `--config=${configFile}`, '.'],
+  serveProgram(
+    ['rsync', '--server', '--daemon', `--config=${configFile}`, '.'],
+    connection,
     isInUse,
   )
+}
+
+/** Runs a program that only reads files, with `connection` as its input and output. */
+export function serveProgram(argv: Argv, connection: Duplex, isInUse: boolean): void {
+  const [program, ...args] = prioritized(argv, isInUse)
   const child = spawn(program, args, {
     stdio: ['pipe', 'pipe', 'ignore'],
     env: toolEnv(),
@@ -65,8 +73,11 @@ export function serveRsync(configFile: string, connection: Duplex, isInUse: bool
   join(connection, child.stdin, child.stdout)
   child.on('error', () => connection.destroy())
   // SIGKILL is safe because this process only reads. On a graceful shutdown, rsync would wait for a
-  // peer that has stopped reading.
-  const end = (): boolean => child.kill('SIGKILL')
+  // peer that has stopped reading. Closing the pipe ends the children of a script.
+  const end = (): void => {
+    child.kill('SIGKILL')
+    child.stdout.destroy()
+  }
   connection.on('close', end)
   if (connection.destroyed) end()
 }
@@ -129,12 +140,9 @@ export async function listChanged(connection: Duplex, pass: RsyncPass): Promise<
   return names
 }
 
-/**
- * Builds the rsync command line. Only the final pass runs at normal priority, because the volume's
- * tasks are stopped until it finishes.
- */
-function command(args: readonly string[], isInUse: boolean): readonly [string, ...string[]] {
-  return isInUse ? atLowPriority(['rsync', ...args]) : ['rsync', ...args]
+/** Only the final pass runs at normal priority, because the volume's tasks are stopped for it. */
+function prioritized(argv: Argv, isInUse: boolean): Argv {
+  return isInUse ? atLowPriority(argv) : argv
 }
 
 function runClient(
@@ -151,8 +159,8 @@ function runClient(
     THROUGH_AGENT,
   ]
   const ends = [`node::${module}/`, `${path}/`]
-  const [program, ...args] = command(
-    [...PRESERVE_FLAGS, ...options, ...transport, ...ends],
+  const [program, ...args] = prioritized(
+    ['rsync', ...PRESERVE_FLAGS, ...options, ...transport, ...ends],
     isInUse,
   )
   const child: ChildProcess = spawn(program, args, {

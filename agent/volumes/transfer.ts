@@ -6,9 +6,11 @@ import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { atLowPriority } from '../tools/priority.ts'
 import { runTool, QUICK_MS, LONG_MS } from '../tools/run-tool.ts'
+import { suspectModified } from '../upgrade/unlisted-moves.ts'
 import { requireLocalVolume, requireUnused } from './engine-volumes.ts'
 import { isSpaceShort, removeOutdatedLinks } from './in-place.ts'
 import type { VolumeLinks } from './links.ts'
+import { keepListing, serveListing, suspectChanged } from './move-listing.ts'
 import { fetchByRsync, listChanged, moduleConfig, serveRsync } from './rsync.ts'
 import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
@@ -48,8 +50,8 @@ export async function offerVolume(
     requireLocalVolume(volumes, name),
     last ? requireUnused(volumes, name) : undefined,
   ])
-  // The final copy skips the flush: no later copy will compare modification times, and flushing a
-  // busy disk would prolong the downtime.
+  // The final copy skips the flush: no later copy will compare timestamps, and flushing a busy
+  // disk would prolong the downtime.
   const atMs = last ? 0 : await flush(deps, volume.original ?? volume.path)
   await volume.refresh?.()
   const totalBytes = last ? 0 : await sizeOf(deps, volume.path)
@@ -58,18 +60,23 @@ export async function offerVolume(
   const file = `${deps.runDir}/volumes/${name}.conf`
   await fs.write(file, moduleConfig(volume.path))
   const open = await links.offer(toNodeId, connection => serveRsync(file, connection, !last))
+  const listing = await links.offer(toNodeId, connection =>
+    serveListing(volume.path, connection, last ? undefined : atMs),
+  )
   const { address, token } = open
+  const listingToken = listing.token
   const { labels, options } = volume
   return {
-    offer: { address, token, atMs, totalBytes, labels, options, solid, seeded },
+    offer: { address, token, listingToken, atMs, totalBytes, labels, options, solid, seeded },
     async close() {
       open.close()
+      listing.close()
       await fs.remove(file)
     },
   }
 }
 
-/** @returns the modification time after which a file is unsettled, or 0 if all files are */
+/** @returns the time after which a file is unsettled, or 0 if all files are */
 async function flush({ clock, commands }: TransferDeps, path: string): Promise<number> {
   const { writtenS } = cutoffsOf(clock.now() / 1_000, COARSE_TICK_S)
   const isInMemory = (await runTool(commands, LONG_MS, shellCommand(FLUSH, path))) !== ''
@@ -95,27 +102,31 @@ export async function fetchVolume(
   signal: AbortSignal,
   onProgress: (bytes: number) => void,
 ): Promise<void> {
-  const { fromNodeId, changedSinceMs, last, fromDirectory } = order.fetch
+  const { fromNodeId, last, fromDirectory } = order.fetch
   const offer = requireOffer(order.fetch)
   if (!last) await requireRsync(deps)
   const beganMs = deps.clock.now() - COARSE_TICK_S * 1_000
   const workspace = new Workspace(deps, order.volume, order.moveId)
   const path = await workspace.prepare(offer)
-  await suspectChanged(deps, path, changedSinceMs)
+  const { address, listingToken } = offer
+  const connect = (token: string) => deps.links.connect({ address, token }, fromNodeId)
   await fillWithinReserve(deps, { path, totalBytes: offer.totalBytes }, signal, async signal => {
     const isInPlace = await isSpaceShort(deps, path)
     const pass = { path, isInUse: !last, hasHoles: !offer.solid, isInPlace, signal, onProgress }
+    if (listingToken) await suspectChanged(deps, pass, path, await connect(listingToken))
+    else await suspectModified(deps, pass, path, order.fetch)
     if (isInPlace)
       await removeOutdatedLinks(deps.commands, path, async () =>
-        listChanged(await deps.links.connect(offer, fromNodeId), pass),
+        listChanged(await connect(offer.token), pass),
       )
-    await fetchByRsync(await deps.links.connect(offer, fromNodeId), pass)
+    await fetchByRsync(await connect(offer.token), pass)
   })
   await fetchSeedRecord(deps, order.fetch, path, signal)
   // Flush everything to disk now, while the tasks are still running, so that the final copy only
   // has to flush recent changes.
   if (!last) {
     await runTool(deps.commands, LONG_MS, ['sync', '-f', path])
+    if (listingToken) await keepListing(deps, { isInUse: true, signal }, path)
     await workspace.reserve(offer)
   } else {
     const isListed = fromDirectory && (await listMovedFiles(deps.pinDirectory, path))
@@ -144,21 +155,6 @@ export async function fetchSeedRecord(
   const record = { path: recordPath(path), isInUse: false, hasHoles: false, signal }
   const connection = await links.connect(offer, fromNodeId)
   await fetchByRsync(connection, { ...record, module: 'seed', onProgress: () => undefined })
-}
-
-/** A sentinel modification time that does not occur on real files. */
-const SUSPECT = '@1.000000007'
-
-/**
- * Changes the timestamp of files whose source may have been modified during the previous copy, so
- * that they are copied again. rsync skips files whose timestamps match, even if their content
- * differs.
- * @param sinceMs the result of flush() for the last complete copy, or 0 if there was none
- */
-async function suspectChanged(deps: TransferDeps, path: string, sinceMs: number): Promise<void> {
-  const newer = sinceMs > 0 ? ['-newermt', `@${seconds(sinceMs)}`] : []
-  const touch = ['-exec', 'touch', '-d', SUSPECT, '{}', '+']
-  await runTool(deps.commands, LONG_MS, ['find', path, '-type', 'f', ...newer, ...touch])
 }
 
 export async function requireRsync({ commands }: TransferDeps): Promise<void> {

@@ -8,9 +8,9 @@ import { openAside } from '../swap/aside.ts'
 import { removeVolume, COMPLETE, hasMarker, setMarker } from '../swap/files.ts'
 import type { CheckpointDeps } from './take.ts'
 
-/** A single file keeps its name in the volume. */
+/** A single file keeps its name in the volume. The files of an earlier attempt may be outdated. */
 const COPY = `if [ -d "$1" ]; then from="$1/"; else from="$1"; fi &&
-  rsync ${PRESERVE_FLAGS.join(' ')} --sparse --delete "$from" "$2/" && sync -f "$2"`
+  rsync ${PRESERVE_FLAGS.join(' ')} --sparse --ignore-times --delete "$from" "$2/" && sync -f "$2"`
 
 /** @throws StatusError FailedPrecondition if the user has deleted the files */
 export async function requireLeftPath(deps: CheckpointDeps, path: string): Promise<void> {

@@ -3,6 +3,7 @@
 import type { FetchVolume } from '../../../proto/index.ts'
 import { hasCode } from '../../../runtime/errors.ts'
 import { runScript } from '../local-copy/tools.ts'
+import { suspectFiles } from '../move-listing.ts'
 import { fetchByRsync } from '../rsync.ts'
 import { fillWithinReserve } from '../space.ts'
 import { COMPLETE, setMarker } from '../swap/files.ts'
@@ -12,7 +13,8 @@ import { addSpare, removeCopies } from './copies.ts'
 import type { CheckpointDeps } from './take.ts'
 
 /**
- * A repeated request continues with the files that have arrived.
+ * A repeated request continues with the files that have arrived. It compares them by content,
+ * because the source may be a user's directory.
  * @throws StatusError ResourceExhausted if the copy does not fit, in which case it is removed
  */
 export async function receiveCopy(
@@ -31,6 +33,7 @@ export async function receiveCopy(
     const totalBytes = offer.totalBytes + SPARE_BYTES
     await fillWithinReserve(deps, { path, totalBytes }, signal, async signal => {
       const pass = { path, isInUse: false, hasHoles: !offer.solid, signal, onProgress() {} }
+      await suspectFiles(deps, pass, path)
       await fetchByRsync(await links.connect(offer, fetch.fromNodeId), pass)
       await fetchSeedRecord(deps, fetch, path, signal)
       await addSpare(deps, copy, pass)

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import t, { type Test } from 'tap'
+import { copyLeftPath } from '../../../agent/volumes/checkpoint/left-path.ts'
 import { markPath } from '../../../agent/volumes/marks.ts'
 import { VolumeOrders } from '../../../agent/volumes/orders.ts'
 import { recordPath } from '../../../agent/volumes/seed/record.ts'
@@ -62,6 +63,15 @@ t.test('a fetched copy replaces the data, with its metadata and seed record', { 
   t.same(to.names(), ['db', 'db-before'])
 })
 
+t.test('a repeated request compares the files that have arrived by content', { skip }, async t => {
+  const { from, to, transfer } = await withCheckpoint(t)
+  await transfer()
+  // The source can also be a user's directory, which may change between the requests.
+  sh(from.side.path(COPY), 'touch -r g ../time; echo two > g; touch -r ../time g')
+  await transfer()
+  t.equal(sh(to.side.path(RECEIVED), 'cat g'), 'two\n')
+})
+
 t.test("a copy that would use the disk's reserve is removed", { skip }, async t => {
   const { to, transfer } = await withCheckpoint(t)
   const space = async () => ({ freeBytes: 1e6, totalBytes: 100e9 })
@@ -86,4 +96,18 @@ t.test('the old copy of a moved volume is set aside without its mark', { skip },
   const aside = await volumes.inspect('db-before-m')
   t.same([setAside, aside?.labels], [true, { [SET_ASIDE_LABEL]: 'db' }])
   t.same([sh(aside?.path ?? '', 'cat d/f').trim(), existsSync(markPath(path))], ['one', false])
+})
+
+t.test('an interrupted copy of a directory does not keep outdated files', { skip }, async t => {
+  const { side } = linkedNode((await twoNodes(t))[0])
+  const leftAt = `${side.stateDir}/left`
+  const copyWith = async (text: string): Promise<void> => {
+    sh('/', `mkdir -p ${leftAt}; echo ${text} > ${leftAt}/f; touch -d @1000 ${leftAt}/f`)
+    const source = make(v1.CheckpointSource, { volume: 'db', copy: 'db-before', leftAt })
+    await copyLeftPath(side, source, new AbortController().signal)
+  }
+  await copyWith('old')
+  sh(side.path('db-before'), 'rm ../.skein-complete')
+  await copyWith('new')
+  t.equal(sh(side.path('db-before'), 'cat f'), 'new\n')
 })

@@ -43,6 +43,8 @@ interface Crash {
 /** The directories that have data: the engine's volumes, and a host path. */
 const TRACKED = ['volumes', 'host']
 const DATA = /^host\/.|^volumes\/[^/]+(?:$|\/(?:_data|\.skein-seed|\.skein-mark))/
+/** A move's listings would multiply the states to no effect, as restored files look changed. */
+const LISTING = /^\.skein-(?:listing|copied)/
 
 export class CrashingNode {
   readonly root: string
@@ -198,7 +200,8 @@ function filesIn(root: string): NodeState['files'] {
   const entries = TRACKED.flatMap(name =>
     readdirSync(join(root, name), { recursive: true, withFileTypes: true }),
   )
-  const files = entries.map((entry): [string, string | null] => {
+  const kept = entries.filter(({ name }) => !LISTING.test(name))
+  const files = kept.map((entry): [string, string | null] => {
     const path = join(entry.parentPath, entry.name)
     // A checkpoint's spare file has megabytes of random bytes.
     const content = (): string => (entry.name === '.skein-spare' ? '' : readFileSync(path, 'utf8'))

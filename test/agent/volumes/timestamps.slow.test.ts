@@ -9,16 +9,17 @@ import { backupVolumes } from '../../../agent/volumes/backup.ts'
 import { requireLocalVolume } from '../../../agent/volumes/engine-volumes.ts'
 import type { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { ResticCache } from '../../../agent/volumes/restic/cache.ts'
-import { mayBeTorn } from '../../../agent/volumes/torn-read.ts'
-import { fetchVolume, offerVolume } from '../../../agent/volumes/transfer.ts'
+import { FLUSHED_TAG } from '../../../agent/volumes/restic/snapshots.ts'
+import { mayBeTorn, rereadMs } from '../../../agent/volumes/torn-read.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { diskDirectory, plainRestic, withEachRestic } from '../../support/restic.ts'
 import { aDisk, sh } from './disks.ts'
 import { holdWrite } from './held-write.ts'
+import { movePass } from './move-pass.ts'
 import { Fixture } from './restic/fixture.ts'
 import { mappedWriter } from './restic/mapped.ts'
-import { directoryNode, type Side, twoNodes } from './two-nodes.ts'
+import { directoryNode, twoNodes } from './two-nodes.ts'
 
 const { signal } = new AbortController()
 const [OLD, NEW] = ['old', '\0\0\0']
@@ -121,16 +122,6 @@ function mountedPage(t: Test, directory: string, type: 'ext4' | 'tmpfs') {
   return dirtyPage(t, inner)
 }
 
-/** @returns the time that the next pass receives */
-async function movePass(from: Side, to: Side, changedSinceMs: number, last: boolean) {
-  const opened = await offerVolume(from, 'db', { toNodeId: to.nodeId, last })
-  const fetch = { fromNodeId: from.nodeId, offer: opened.offer, changedSinceMs, last }
-  await fetchVolume(to, { volume: 'db', moveId: 'm1', fetch }, signal, () => undefined).finally(
-    () => opened.close(),
-  )
-  return opened.offer.atMs
-}
-
 for (const type of ['ext4', 'tmpfs'] as const) {
   t.test(`a backup has a mapped write to ${type} that is mounted in the volume`, async t => {
     const f = new Fixture(t)
@@ -141,31 +132,39 @@ for (const type of ['ext4', 'tmpfs'] as const) {
     t.equal(plainRestic(f.repository, ['dump', snapshot, `/${MOUNT}/slow`]).slice(0, 3), NEW)
   })
 
-  t.test(`a move has a mapped write to ${type} that is mounted in the volume`, async t => {
-    const [from, to] = await twoNodes(t)
-    const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
-    const write = await mountedPage(t, path, type)
-    const atMs = await movePass(from, to, 0, false)
-    await write()
-    await movePass(from, to, atMs, true)
-    t.equal(startOf(`${to.path('db')}/${MOUNT}`), NEW)
-  })
+  for (const isListed of [true, false])
+    t.test(`a move has a mapped write to ${type} in the volume (listed: ${isListed})`, async t => {
+      const [from, to] = await twoNodes(t)
+      const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
+      const write = await mountedPage(t, path, type)
+      const atMs = await movePass(from, to, { isListed })
+      await write()
+      await movePass(from, to, { changedSinceMs: atMs, last: true, isListed })
+      t.equal(startOf(`${to.path('db')}/${MOUNT}`), NEW)
+    })
 }
 
-t.test('a move has a write that lasted through its previous pass', async t => {
-  const [side, to] = await twoNodes(t)
-  const { node, data } = onExt4(t)
-  // By this clock, the write has lasted five seconds.
-  const clock = { ...side.clock, now: () => Math.round(statSync(`${data}/slow`).mtimeMs) + 5_000 }
-  const from = { ...side, volumes: node.volumes, clock }
-  let atMs: number
-  {
-    await using _ = await holdWrite(`${data}/slow`)
-    atMs = await movePass(from, to, 0, false)
-  }
-  await movePass(from, to, atMs, true)
-  t.equal(startOf(to.path('db')), NEW)
-})
+for (const isListed of [true, false])
+  t.test(
+    `a move has a write that lasted through its previous pass (listed: ${isListed})`,
+    async t => {
+      const [side, to] = await twoNodes(t)
+      const { node, data } = onExt4(t)
+      // By this clock, the write has lasted five seconds.
+      const clock = {
+        ...side.clock,
+        now: () => Math.round(statSync(`${data}/slow`).mtimeMs) + 5_000,
+      }
+      const from = { ...side, volumes: node.volumes, clock }
+      let atMs: number
+      {
+        await using _ = await holdWrite(`${data}/slow`)
+        atMs = await movePass(from, to, { isListed })
+      }
+      await movePass(from, to, { changedSinceMs: atMs, last: true, isListed })
+      t.equal(startOf(to.path('db')), NEW)
+    },
+  )
 
 t.test('a write during a live backup is noticed if timestamps are whole seconds', async t => {
   const root = diskDirectory(t)
@@ -178,4 +177,32 @@ t.test('a write during a live backup is noticed if timestamps are whole seconds'
   const { mtimeMs } = statSync(`${volume.path}/slow`)
   t.ok(await mayBeTorn(node, volume, mtimeMs + 900), 'the write may have been in that second')
   t.notOk(await mayBeTorn(node, volume, mtimeMs + 3_000))
+})
+
+t.test('a live backup of tmpfs may be torn, and its pause reads all files', async t => {
+  const root = diskDirectory(t)
+  const node = directoryNode(root, 'n1', {} as VolumeLinks)
+  sh(root, 'mount -t tmpfs none volumes')
+  t.teardown(() => void sh(root, 'umount volumes'))
+  sh('/', `mkdir -p ${node.path('db')}; cd ${node.path('db')}; ${FILL}`)
+  const volume = await requireLocalVolume(node.volumes, 'db')
+  const write = await dirtyPage(t, volume.path)
+  const startedAtMs = Date.now() + 60_000
+  await write()
+  t.notOk(await mayBeTorn(node, volume, startedAtMs), 'unless no container can write to it')
+  node.volumes.users.add('db')
+  t.ok(await mayBeTorn(node, volume, startedAtMs))
+  const tags = [`${FLUSHED_TAG}${startedAtMs / 1_000}`]
+  t.ok((await rereadMs(node, volume, { snapshot: '', totalBytes: 1, addedBytes: 1, tags }, 1)) > 0)
+})
+
+t.test('a backup has changes that keep the size and modification time', async t => {
+  const f = new Fixture(t)
+  const age = 'touch -d @1000 written one/f two/f'
+  sh(f.data, `mkdir one two; echo 1 > one/f; echo 2 > two/f; echo 3 > written; ${age}; sleep 0.2`)
+  const after = await f.restic().read(f.data, { tags: [] })
+  sh(f.data, 'mv one swap; mv two one; mv swap two; echo 4 > written; touch -d @1000 written')
+  const { snapshot } = await f.restic().read(f.data, { tags: [], after })
+  const dump = (name: string): string => plainRestic(f.repository, ['dump', snapshot, name])
+  t.same(['/one/f', '/two/f', '/written'].map(dump), ['2\n', '1\n', '4\n'])
 })
