@@ -5,14 +5,15 @@ import t from 'tap'
 import type { Commands } from '../../../agent/tools/commands.ts'
 import { type BackupDeps, backupVolumes, listBackups } from '../../../agent/volumes/backup.ts'
 import { withDirectories } from '../../../agent/volumes/directories.ts'
+import type { VolumeLinks } from '../../../agent/volumes/links.ts'
 import { Restic } from '../../../agent/volumes/restic/restic.ts'
 import { afterRun } from '../../../manager/data/volumes/backup/schedule.ts'
 import { volumeFindings } from '../../../services/status/backups.ts'
 import { make } from '../../../proto/codec.ts'
 import { v1 } from '../../../proto/index.ts'
 import { ensurePackages } from '../../lab/install.ts'
-import { cheapRepository } from '../../support/restic.ts'
-import { twoNodes } from './two-nodes.ts'
+import { cheapRepository, diskDirectory } from '../../support/restic.ts'
+import { directoryNode } from './two-nodes.ts'
 
 await ensurePackages(['restic'])
 
@@ -31,7 +32,7 @@ const CASES = [
 
 for (const each of CASES)
   t.test(JSON.stringify(each), async t => {
-    const [side] = await twoNodes(t)
+    const side = directoryNode(diskDirectory(t), 'n1', {} as VolumeLinks)
     const repository = `${side.stateDir}/repository`
     mkdirSync(side.stateDir, { recursive: true })
     cheapRepository(repository)
@@ -64,7 +65,7 @@ for (const each of CASES)
   })
 
 t.test('if a pause is too short, the live backup and the last consistent one are kept', async t => {
-  const [side] = await twoNodes(t)
+  const side = directoryNode(diskDirectory(t), 'n1', {} as VolumeLinks)
   const repository = `${side.stateDir}/repository`
   mkdirSync(side.stateDir, { recursive: true })
   cheapRepository(repository)
