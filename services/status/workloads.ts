@@ -243,18 +243,16 @@ function crashFinding(slots: readonly Slot[], name: string, nowMs: number): Find
 
 /**
  * Counts the consecutive crashes before the slot's last task. Any change of the service, such as
- * scaling or a retry, resets `crashCount`, even though the same tasks continue to crash.
+ * scaling or a retry, resets `crashCount`, even though the same tasks continue to crash. A task
+ * that was replaced before it failed does not count, such as one whose node lost power.
  */
 function crashesBefore(last: Task, slot: Slot): number {
-  return slot
-    .slice(0, -1)
-    .reduce(
-      (crashCount, task) =>
-        hasCrashed(task) && equal(task.spec, last.spec)
-          ? crashesAfter({ ...task, crashCount }, appliedAtMs(task))
-          : 0,
-      0,
-    )
+  return slot.slice(0, -1).reduce((crashCount, task, at) => {
+    const wasReplaced = (slot[at + 1]?.meta?.createdAtMs ?? Infinity) < appliedAtMs(task)
+    return hasCrashed(task) && !wasReplaced && equal(task.spec, last.spec)
+      ? crashesAfter({ ...task, crashCount }, appliedAtMs(task))
+      : 0
+  }, 0)
 }
 
 /** A crash loop lasts until a task has completed, or has run much longer than the previous one. */
