@@ -24,7 +24,8 @@ function sink(stream: NodeJS.WriteStream): Stream {
       return stream.isTTY === true
     },
     get columns() {
-      return stream.columns ?? DEFAULT_COLUMNS
+      // A terminal whose size has not been set reports 0.
+      return stream.columns || DEFAULT_COLUMNS
     },
     get rows() {
       return stream.rows
