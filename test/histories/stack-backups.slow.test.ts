@@ -223,6 +223,18 @@ t.test("a volume's own schedule runs beside the stack's, also while a node is do
   t.ok(shop.cluster.clock.now() - (shop.backupOf('app_db')?.succeededAtMs ?? 0) < 2 * MINUTE)
 })
 
+t.test("a volume's new destination suggests removing only what the volume can remove", async t => {
+  const { cluster } = await aShop(t, { backup: BUCKET })
+  const add = (to: string) =>
+    cluster.skein('volume', 'backup', 'app_db', '--to', to, '--every', '5m')
+  const first = await add('cluster')
+  t.equal(first.exit, 0)
+  t.notMatch(first.output, '--remove')
+  const advice = [...(await add(NAS.to)).output.matchAll(/to remove it, run: skein (.+)/g)]
+  t.equal(advice.length, 1)
+  for (const [, line = ''] of advice) t.match(await cluster.skein(...line.split(' ')), { exit: 0 })
+})
+
 t.test('later data joins, and the settings are part of the history', async t => {
   const shop = await aShop(t, { backup: NAS })
   const { cluster } = shop

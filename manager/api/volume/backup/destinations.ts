@@ -85,10 +85,14 @@ export function scheduleWarnings(before: Volume, after: Volume): readonly string
     return removedSchedules(before, after).map(
       destination => `volume ${name} is no longer backed up to ${destination}`,
     )
-  return destinationNames(before).map(
-    destination =>
-      `volume ${name} also keeps its backup destination ${destination}; to remove it, run: skein volume backup ${name} --remove ${destination}`,
-  )
+  // Only the stack's own commands can remove its destinations.
+  const own = backupsOf(before).filter(backup => !isStackOnly(backup))
+  return own
+    .map(backup => destinationName(before, backup))
+    .map(
+      destination =>
+        `volume ${name} also keeps its backup destination ${destination}; to remove it, run: skein volume backup ${name} --remove ${destination}`,
+    )
 }
 
 /**
