@@ -1,73 +1,47 @@
-// Goal: docs/start/tutorial.md works as typed, from fresh hosts to a site that survives the loss of
-// the host that has its database.
-// Method: three fresh Debian 13 systems install the package, and the lab runs Debian 13's engine.
-// Pebble replaces Let's Encrypt and the name servers, and the lab's ntfy and locally built images
-// replace the public ones. The laptop is the lab's client host, whose curl verifies the site's
-// certificate.
+// Goal: docs/start/tutorial.md works as typed and has the outcomes that it describes, from a fresh
+// host to a shop that survives the loss of that host. The README's example is from the same run.
+// Method: Debian 13 systems install the package, and build the page's application with Debian's
+// engine and Buildx, on locally built base images. The laptop verifies the site's certificate.
 import { appendFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { DEPENDS, RECOMMENDS } from '../../deploy/package/debian.ts'
-import { startNtfy } from '../lab/alerts/ntfy.ts'
-import { DEBIAN_13, debianRoot } from '../lab/debian-root.ts'
-import { startPebble } from '../lab/pebble.ts'
-import { standIns } from '../lab/stand-ins.ts'
+import { shellQuote } from '../../runtime/text.ts'
+import type { Host } from '../lab/lab.ts'
+import { FLASK_APPLICATION, standIns } from '../lab/stand-ins.ts'
 import { until } from '../support/cluster.ts'
-import { DebianHost } from '../support/debian-host.ts'
+import type { DebianHost } from '../support/debian-host.ts'
 import { labFor, subnetOf } from '../support/e2e.ts'
 import { builtPackages } from '../support/packages.ts'
 import { followPage } from '../support/walkthrough/follow.ts'
 import { missingLines } from '../support/walkthrough/output.ts'
 import { replying } from '../support/walkthrough/replies.ts'
+import { parseSteps } from '../support/walkthrough/steps.ts'
 import { Terminal } from '../support/walkthrough/terminal.ts'
 import { curl } from './examples/project.ts'
+import { BUCKET, LAPTOP_HOME, prepareTutorial, SITE, SITE_ROOT } from './tutorial-lab.ts'
 
 const PAGE = 'docs/start/tutorial.md'
-const SITE = 'blog.example.com'
 const MANAGERS = 'managers.example.com'
-const OLD_IMAGE = 'wordpress:6-php8.2-apache'
-const NEW_IMAGE = 'wordpress:6-php8.3-apache'
-const PASSWORD = 'correct-horse-battery'
-const FAILOVER_MS = 360_000
-/** The snapshot IDs and the fingerprint that the page shows. */
-const EXAMPLE_VALUES = /5150feb1|0e2954d7|87:E3:A7:D3/
-const HOME = '/home/bob'
-const SITE_ROOT = `${HOME}/root.pem`
-/** Restores Debian's default for recommended packages, and registers the lab's engine with dpkg. */
-const PREPARE_APT = `echo 'APT::Install-Recommends "true";' > /etc/apt/apt.conf.d/zz-recommends
-  mkdir -p /tmp/engine/DEBIAN
-  printf 'Package: docker-ce\\nVersion: 1\\nArchitecture: all\\nMaintainer: lab\\nDescription: engine\\n' > /tmp/engine/DEBIAN/control
-  dpkg-deb --build /tmp/engine && dpkg -i /tmp/engine.deb`
+const FAILOVER_MS = 120_000
+const ASKS_FIRST = /^skein stack (rollback|restore) /
+const FIRST_PAGE = 'My shop\nMug: 8\nTeapot: 25\n'
+const RELEASED_PAGE = 'The tea shop\nMug: 8\nTeapot: 25\n'
+const PAGE_WITH_CENTS = 'The tea shop\nMug: 8.00\nTeapot: 25.00\n'
+/** Runs the SQL of its second argument on the database at its first, with the stack's password. */
+const RUN_SQL = `import os, sys, psycopg
+password = os.environ["POSTGRES_PASSWORD"]
+psycopg.connect(host=sys.argv[1], user="postgres", password=password, connect_timeout=3, autocommit=True).execute(sys.argv[2])`
+const CONNECT = 'import socket, sys; socket.create_connection((sys.argv[1], 443), 3)'
 
 const log = (line: string): void => t.comment(line)
-const root = await debianRoot([...DEPENDS, ...RECOMMENDS], log, DEBIAN_13)
-const packages = await builtPackages()
-const lab = await labFor(t, 'tutorial', 3, {
-  engine: ['26'],
-  archive: (await standIns(log)).archive,
-})
-const pebble = await startPebble({ version: '2.6', host: lab.client, dnsPort: 53 })
+const read = (path: string): string =>
+  readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
+const { archive } = await standIns(log, FLASK_APPLICATION)
+const lab = await labFor(t, 'tutorial', 3, { engine: ['26'], archive })
+const { systems, pebble, addRecords, adapt } = await prepareTutorial(lab, log)
 t.teardown(() => pebble.stop())
-const ntfy = await startNtfy(lab.client)
-t.teardown(() => ntfy.stop())
 
-const addresses = lab.hosts.map(host => host.address)
-await pebble.addAddresses(SITE, addresses)
-for (const host of [...lab.hosts, lab.client])
-  appendFileSync(join(host.dir, 'etc/hosts'), addresses.map(ip => `${ip} ${SITE}\n`).join(''))
-lab.client.disk.write(SITE_ROOT, await pebble.issuingRoot())
-
-const systems = await Promise.all(
-  lab.hosts.map(async host => {
-    for (const image of [OLD_IMAGE, NEW_IMAGE])
-      await host.docker('tag', 'wordpress:6-apache', image)
-    const system = await DebianHost.on(host, root, packages, { withEngineData: true })
-    await system.run(PREPARE_APT)
-    await system.write('/etc/resolv.conf', `nameserver ${lab.client.address}\n`)
-    await system.write('/etc/pebble.pem', pebble.rootPem)
-    return system
-  }),
-)
 const [h1, h2, h3] = systems as [DebianHost, DebianHost, DebianHost]
 const terminalOn = (system: DebianHost): Terminal => new Terminal(script => system.exec(script))
 const terminals = {
@@ -76,131 +50,141 @@ const terminals = {
   h3: terminalOn(h3),
   laptop: new Terminal(
     script => lab.client.exec(['bash', '-c', script], { timeoutMs: 180_000 }),
-    `cd ${HOME}; ln -s ${packages}/skein-*.tgz .; unset XDG_CONFIG_HOME \${!npm_@}
-    export HOME=${HOME} npm_config_prefix=${HOME} npm_config_offline=true PATH=${HOME}/bin:$PATH
-    export CURL_CA_BUNDLE=${SITE_ROOT} no_proxy='*'`,
+    `cd ${LAPTOP_HOME}; unset XDG_CONFIG_HOME \${!npm_@}
+    export HOME=$PWD npm_config_prefix=$PWD npm_config_offline=true PATH=$PWD/bin:$PATH
+    export CURL_CA_BUNDLE=${SITE_ROOT} no_proxy='*'
+    echo no-progress-meter > .curlrc`,
   ),
 }
 
-function adapt(text: string): string {
-  // The lab has no package mirror. Its package lists and dependencies are already downloaded.
-  if (text.startsWith('apt update')) return text.replace('apt update && ', '')
-  if (text.startsWith('skein certificate enable'))
-    return `${text} --directory ${pebble.directoryUrl} --root /etc/pebble.pem`
-  if (text.startsWith('skein user create'))
-    return replying(text, { 'password:': PASSWORD, 'confirm password:': PASSWORD })
-  if (text.startsWith('skein login'))
-    return replying(text, { '[y/N]': 'y', 'Username:': 'bob', 'Password:': PASSWORD })
-  if (text.startsWith('skein alert channel create')) return `${text} --allow-http`
-  return text.replace(EXAMPLE_VALUES, '…').replace('https://ntfy.sh', ntfy.url)
+/** Returns the shop's page, as a visitor gets it from one host. */
+function visit({ address }: Host = h1.host): Promise<string> {
+  const to = ['--noproxy', '*', '--resolve', `${SITE}:443:${address}`]
+  return curl(lab, ...to, '--cacert', SITE_ROOT, `https://${SITE}`)
 }
 
-const browse = (path: string, fields: Readonly<Record<string, string>> = {}): Promise<string> => {
-  const form = Object.entries(fields).flatMap(field => ['--data-urlencode', field.join('=')])
-  return curl(lab, '--noproxy', '*', '--cacert', SITE_ROOT, ...form, `https://${SITE}${path}`)
+/** Returns the IDs of the service's containers on a host. */
+async function containersOf({ host }: DebianHost, service: string): Promise<readonly string[]> {
+  const listed = await host.docker('ps', '-q', '--filter', `label=io.skein.service.name=${service}`)
+  return listed.split('\n').filter(Boolean)
 }
 
-/** Returns the hosts whose engine runs a container of the service, with the container's image. */
-async function running(service: string): Promise<{ system: DebianHost; image: string }[]> {
-  const flags = ['--filter', `label=io.skein.service.name=${service}`, '--format', '{{.Image}}']
-  const lists = systems.map(async system => {
-    const image = (await system.host.alive()) ? await system.host.docker('ps', ...flags) : ''
-    return image === '' ? [] : [{ system, image }]
-  })
-  return (await Promise.all(lists)).flat()
+function python(service: string, ...args: string[]): ReturnType<Terminal['type']> {
+  return terminals.h1.type(`skein exec ${service} python3 -c ${args.map(shellQuote).join(' ')}`)
 }
 
-t.test('the tutorial works as typed', { timeout: 0 }, async t => {
-  const runsImage = (image: string) => async (): Promise<void> => {
-    const images = (await running('blog_wordpress')).map(each => each.image)
-    t.strictSame(images, [image])
+/** Visits the shop until the returned function is called, which gives each distinct response. */
+function startVisitors(): () => Promise<readonly string[]> {
+  const responses = new Set<string>()
+  const stop = new AbortController()
+  const visiting = (async (): Promise<void> => {
+    while (!stop.signal.aborted) {
+      responses.add(await visit().catch(String))
+      await sleep(100)
+    }
+  })()
+  t.teardown(() => stop.abort())
+  return async () => {
+    stop.abort()
+    await visiting
+    return [...responses.add(await visit())]
   }
-  let lostAddress = ''
-  let topic = ''
+}
+
+let transcript = ''
+
+await t.test('the tutorial works as typed', { timeout: 0 }, async t => {
+  const serves = (page: string) => async (): Promise<unknown> => t.equal(await visit(), page)
+  let stopVisitors: ReturnType<typeof startVisitors> | undefined
+  let database: readonly string[] = []
   const events = {
-    async 'install WordPress'() {
-      const installer = '/wp-admin/install.php'
-      await until(
-        async () => (await browse(installer)).includes('weblog_title'),
-        60_000,
-        () => h1.run(`skein route why ${SITE} || true`),
-      )
-      await browse(`${installer}?step=2`, {
-        weblog_title: 'My blog',
-        user_name: 'admin',
-        admin_email: 'admin@example.com',
-        admin_password: PASSWORD,
-        admin_password2: PASSWORD,
+    async 'visitors arrive'() {
+      database = await containersOf(h1, 'shop_db')
+      stopVisitors = startVisitors()
+    },
+    async 'no visitor has noticed the release'() {
+      t.strictSame(await stopVisitors?.(), [FIRST_PAGE, RELEASED_PAGE])
+      t.equal(database.length, 1)
+      t.strictSame(await containersOf(h1, 'shop_db'), database, 'the database was not restarted')
+    },
+    'the prices are gone': serves('The tea shop\nMug: None\nTeapot: None\n'),
+    'the prices are back': serves(RELEASED_PAGE),
+    'the prices have cents': serves(PAGE_WITH_CENTS),
+    async 'the bucket has the backup'() {
+      t.equal(lab.client.disk.list(`${BUCKET}/shop/shop_db/snapshots`).length, 1)
+    },
+    async 'the products are gone'() {
+      t.equal(await visit(), 'The tea shop\n')
+    },
+    async 'the copy cannot write to production'() {
+      const [address = ''] = (await h1.run('skein exec shop_db hostname -i')).split(' ')
+      t.match(await python('shop_web', RUN_SQL, address, 'SELECT 1'), { code: 0 })
+      t.match(await python('trial_web', RUN_SQL, address, 'DELETE FROM products'), {
+        code: 1,
+        output: /psycopg\.(OperationalError|errors\.ConnectionTimeout)/,
       })
+      const byName = await python('trial_web', RUN_SQL, 'shop_db', 'DELETE FROM products')
+      t.match(byName, { code: 0 }, "production's name leads to the copy's own database")
+      t.equal(await visit(), RELEASED_PAGE)
+
+      for (const outside of [h1.host.address, lab.client.address]) {
+        t.match(await python('shop_web', CONNECT, outside), { code: 0 })
+        t.match(await python('trial_web', CONNECT, outside), { code: 1, output: /in create_conn/ })
+      }
     },
-    async 'no backup has failed'() {
-      const history = await h1.run('skein events --since 1h --until 0s --filter type=volume')
-      t.match(history, 'volume backup blog_data')
-      t.notMatch(history, 'backup-failed')
-    },
-    async 'change the title'() {
-      const [database] = await running('blog_db')
-      const sql = "UPDATE wp_options SET option_value = 'Oops' WHERE option_name = 'blogname'"
-      const client = `mariadb -h 127.0.0.1 -u wordpress -p$MARIADB_PASSWORD wordpress -e "${sql}"`
-      const id = await database?.system.host.docker('ps', '-q', '--filter', 'name=blog_db')
-      await database?.system.host.docker('exec', id ?? '', 'sh', '-c', client)
-    },
-    'the new image runs': runsImage(NEW_IMAGE),
-    'the old image runs': runsImage(OLD_IMAGE),
-    async 'bob has only his role'() {
-      t.equal((await terminals.laptop.type('skein service logs --tail 1 blog_db')).code, 0)
-      const { code, output } = await terminals.laptop.type(
-        'skein node update --availability drain h1',
-      )
-      t.not(code, 0)
-      t.match(output, /permission denied/)
-    },
-    async 'power off the host of the database'() {
-      topic = (await terminals.h1.type('basename $(cat alerts.url)')).output.trim()
-      const [{ system: lost } = { system: h1 }] = await running('blog_db')
-      await lost.host.kill()
-      if (lost === h1) terminals.h1 = terminals.h2
-      lostAddress = lost.host.address
-    },
-    async 'the alert arrives'() {
-      const page = readFileSync(join(import.meta.dirname, '../..', PAGE), 'utf8')
-      const [, shown = ''] = /the alert arrives -->\n```text\n([^`]+)/.exec(page) ?? []
-      const { message } = await until(
-        async () => (await ntfy.messages(topic)).find(each => each.message.includes(' is down')),
-        60_000,
-        async () => (await terminals.h1.type('skein alert ls')).output,
-      )
-      t.comment(message)
-      t.match(shown, 'CRITICAL')
-      t.strictSame(missingLines(shown.split('\n'), message), [])
+    'add the A records': () => addRecords([h2.host, h3.host]),
+    async 'power off h1'() {
+      for (const system of systems) t.equal((await containersOf(system, 'shop_web')).length, 1)
+      t.equal((await containersOf(h1, 'shop_db')).length, 1)
+      t.notMatch(await h1.run('skein events --since 1h --until 0s'), 'backup-failed')
+      await h1.host.kill()
     },
     'wait for the failover': () =>
       until(
-        async () => {
-          const services = await Promise.all(['blog_db', 'blog_wordpress'].map(running))
-          return services.every(containers => containers.length > 0)
-        },
+        () => visit(h2.host),
         FAILOVER_MS,
-        async () => (await terminals.h1.type('skein why blog_db')).output,
+        () => h2.run('skein why shop_db'),
       ),
+    async 'the remaining hosts serve the shop'() {
+      for (const { host } of [h2, h3]) t.equal(await visit(host), PAGE_WITH_CENTS, host.name)
+      const databases = await Promise.all([h2, h3].map(system => containersOf(system, 'shop_db')))
+      t.equal(databases.flat().length, 1)
+    },
   }
-  await followPage(t, PAGE, {
+  transcript = await followPage(t, PAGE, {
     subnet: subnetOf('tutorial'),
     terminals,
     events,
-    adapt,
+    adapt: text => (ASKS_FIRST.test(text) ? replying(text, { '[y/N]': 'y' }) : adapt(text)),
   })
-  t.equal((await running('blog_db')).length, 1, 'the database runs on a remaining host')
   t.equal(pebble.orders(), 1, 'one certificate was ordered')
+})
 
-  // The lost host comes first, and drops packets silently like a host behind a router.
-  const managers = [...new Set([lostAddress, ...addresses])].map(ip => `${ip} ${MANAGERS}\n`)
-  appendFileSync(join(lab.client.dir, 'etc/hosts'), managers.join(''))
-  const { output } = await terminals.h1.type('skein token create --role viewer by-name')
-  const listing = await terminals.laptop.type(
-    `ip neighbor replace ${lostAddress} lladdr 02:00:00:00:00:01 dev eth0 nud permanent && ` +
-      `SKEIN_HOST=https://${MANAGERS} SKEIN_TOKEN=${/SKNUSR\S+/.exec(output)?.[0]} ` +
-      'timeout -s KILL 30 skein service ls',
+await t.test("the README's example is the tutorial's file and output", async t => {
+  const [opening = ''] = read('README.md').split(/^## /m)
+  const files = parseSteps(opening).filter(step => step.kind === 'file')
+  const ofTutorial = parseSteps(read(PAGE)).filter(step => step.kind === 'file')
+  t.strictSame(
+    files,
+    ofTutorial.filter(({ path }) => path === 'compose.yaml'),
   )
-  t.match(listing, { code: 0, output: /blog_db/ }, 'a name for all managers survives the loss')
+  const [, session = ''] = /^```text\n([^]+?)^```/m.exec(opening) ?? []
+  t.match(session, /^\$ skein deploy$/m)
+  const output = session.split('\n').filter(line => !line.startsWith('$ '))
+  t.strictSame(missingLines(output, transcript), [])
+})
+
+await t.test('a name for all managers survives the loss', async t => {
+  // The lost host comes first, and drops packets silently like a host behind a router.
+  const records = lab.hosts.map(({ address }) => `${address} ${MANAGERS}\n`)
+  appendFileSync(join(lab.client.dir, 'etc/hosts'), records.join(''))
+  const [token] = /SKNUSR\S+/.exec(await h2.run('skein token create --role viewer by-name')) ?? []
+  const fingerprint = await h2.run('skein swarm ca --fingerprint')
+  const listing = await terminals.laptop.type(
+    `ip neighbor replace ${h1.host.address} lladdr 02:00:00:00:00:01 dev eth0 nud permanent &&
+    npm install -g ${await builtPackages()}/skein-*.tgz &&
+    echo ${token} | skein login --token-stdin --fingerprint ${fingerprint} https://${MANAGERS} &&
+    timeout -s KILL 30 skein service ls`,
+  )
+  t.match(listing, { code: 0, output: /shop_db/ })
 })

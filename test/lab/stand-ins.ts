@@ -110,6 +110,15 @@ export const CLUSTERED_APPLICATIONS: StandInSet = {
   ],
 }
 
+const POSTGRES: ImageConfig = {
+  tag: 'postgres:17',
+  config: postgresConfig(
+    '/usr/lib/postgresql/17',
+    '/var/lib/postgresql/data',
+    '/var/lib/postgresql/data',
+  ),
+}
+
 export const DJANGO_APPLICATION: StandInSet = {
   suite: 'trixie',
   packages: [
@@ -134,15 +143,16 @@ export const DJANGO_APPLICATION: StandInSet = {
   ],
   images: [
     { tag: 'django:4', config: { Env: [`PATH=${PATH}`, 'LANG=C.UTF-8'], Cmd: ['python'] } },
-    {
-      tag: 'postgres:17',
-      config: postgresConfig(
-        '/usr/lib/postgresql/17',
-        '/var/lib/postgresql/data',
-        '/var/lib/postgresql/data',
-      ),
-    },
+    POSTGRES,
   ],
+}
+
+/** The base image has no package sources, but has the packages that the tutorial installs. */
+export const FLASK_APPLICATION: StandInSet = {
+  suite: 'trixie',
+  packages: ['gunicorn', 'postgresql-17', 'python3-flask', 'python3-psycopg'],
+  excluded: [...DJANGO_APPLICATION.excluded, './etc/apt/sources.list'],
+  images: [{ tag: 'debian:13-slim', config: { Env: [`PATH=${PATH}`], Cmd: ['bash'] } }, POSTGRES],
 }
 
 const POSTGRESQL_18 = 'postgresql=18'

@@ -17,6 +17,7 @@ import { installSops } from '../lab/sops.ts'
 import {
   CLUSTERED_APPLICATIONS,
   DJANGO_APPLICATION,
+  FLASK_APPLICATION,
   POSTGRESQL_UPGRADE,
   preloadStandIns,
 } from '../lab/stand-ins.ts'
@@ -74,12 +75,12 @@ const DEPENDENCIES: readonly TestDependency[] = [
   { files: /^test\/agent\/volumes\/restic\//, conda: 'restic', fetch: resticDirectories },
   { files: /^test\/(cli\/sops\.|e2e\/git\/)/, conda: 'sops', fetch: installSops },
   {
-    files: /\/(total-loss|console-nodes|restic\/(s3|password))\./,
+    files: /\/(total-loss|console-nodes|tutorial|restic\/(s3|password))\./,
     conda: 'rclone',
     fetch: rcloneWithS3,
   },
   {
-    files: /^test\/e2e\/(alerts|tutorial)/,
+    files: /^test\/e2e\/alerts/,
     conda: 'ntfy',
     fetch: log => condaPackage('ntfy', log),
   },
@@ -130,7 +131,10 @@ const DEPENDENCIES: readonly TestDependency[] = [
     conda: 'actionlint',
     fetch: log => condaPackage('actionlint', log),
   },
-  { files: /^test\/e2e\/tutorial\./, fetch: log => preloadStandIns(['26'], log) },
+  {
+    files: /^test\/e2e\/tutorial\./,
+    fetch: log => preloadStandIns(['26'], log, FLASK_APPLICATION),
+  },
   {
     files: /^test\/e2e\/examples\//,
     fetch: log => preloadStandIns(testedEngines(), log),

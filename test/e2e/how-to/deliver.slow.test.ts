@@ -58,7 +58,7 @@ const follow = (
   page: string,
   events: Events,
   adapt = (text: string) => text,
-): Promise<void> =>
+): Promise<string> =>
   followPage(t, pathOf(page), {
     subnet: subnetOf('deliver'),
     terminals: { ...terminals, ci: outside, laptop: outside },

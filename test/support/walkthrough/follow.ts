@@ -28,13 +28,14 @@ export interface WalkthroughSetting {
 /**
  * Runs the page's steps in order, with one assertion per command. The real output is logged as
  * comments, with the manual's addresses.
+ * @returns all that the commands printed
  * @throws at the first command that fails or does not print what the page shows
  */
 export async function followPage(
   t: Test,
   page: string,
   setting: WalkthroughSetting,
-): Promise<void> {
+): Promise<string> {
   const { subnet, terminals, events = {}, adapt = text => text } = setting
   const forLab = (text: string): string => adapt(text).replaceAll(`${MANUAL_SUBNET}.`, `${subnet}.`)
   const files: [path: string, content: string][] = []
@@ -70,4 +71,5 @@ export async function followPage(
       await event()
     }
   }
+  return printed
 }

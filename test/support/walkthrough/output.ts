@@ -6,7 +6,9 @@ export const OMITTED = '…'
 const DURATION =
   /\b(less than a|about an?|\d+(\.\d+)?) ?(ms|s|m|h|d|(second|minute|hour|day|week|month)s?)\b/gi
 const SIZE = /\b\d+(\.\d+)? ?[kKMGT]?i?B\b/g
-const ID = /\b(?=[a-z]*\d)[a-z0-9]{8,}\b|\b[a-z]{12}\b|\b[a-z]{25}\b/g
+/** A random ID may have no digit, so it is also recognised by its length or by its noun. */
+const ID =
+  /\b(?=[a-z]*\d)[a-z0-9]{8,}\b|\b[a-z]{12}\b|\b[a-z]{25}\b|(?<=(checkpoint|backup) )[a-z]{8}\b/g
 /** The first alternative matches task counts and HTTP statuses, which must be as shown. */
 const NUMBER = /((?<![\d.])\d+\/\d+\b|^(?:HTTP\/\S+ )?[1-5]\d\d\b(?!\.))|\d+/g
 

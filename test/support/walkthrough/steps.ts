@@ -20,7 +20,7 @@ export type WalkthroughStep =
   | { readonly kind: 'event'; readonly name: string }
 
 const PROMPT = /^([a-z][a-z0-9]*)[#$] (.+)$/
-const FILE_NAME = /^# (\S*[./]\S+)$/
+const FILE_NAME = /^# (\S*[./]\S+|Dockerfile)$/
 const EVENT = /^\s*<!-- test: (.+) -->$/
 
 export function parseSteps(text: string): readonly WalkthroughStep[] {

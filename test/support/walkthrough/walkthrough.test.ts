@@ -18,6 +18,13 @@ t.test('a page consists of files, commands and events', async t => {
   ])
 })
 
+t.test('a block is a file only if its first line is a file name', async t => {
+  const blocks = ['Dockerfile', 'Example'].map(name => `\`\`\`\n# ${name}\n\`\`\`\n`)
+  t.strictSame(parseSteps(blocks.join('')), [
+    { kind: 'file', path: 'Dockerfile', content: '# Dockerfile\n' },
+  ])
+})
+
 t.test('IDs, times and sizes may differ, but states and counts may not', async t => {
   const real = 'x8k2m9q1w7e3   web   2/2   Running 12 seconds ago   3.1 MB\nHTTP/2 200\n'
   const shown = 'a1b2c3d4e5f6 web 2/2 Running about a minute ago 900 kB'
@@ -30,6 +37,11 @@ t.test('IDs, times and sizes may differ, but states and counts may not', async t
   ])
     t.strictSame(missingLines([line], real), [line])
   t.strictSame(missingLines(['HTTP/2 200', 'HTTP/2 200'], real), ['HTTP/2 200'])
+})
+
+t.test("a checkpoint's ID may have only letters, but other words of that length count", async t => {
+  t.strictSame(missingLines(['Took checkpoint nw93aajr'], 'Took checkpoint bpopjtbi'), [])
+  t.strictSame(missingLines(['was restored'], 'was rejected'), ['was restored'])
 })
 
 t.test('an abbreviated word is completed from earlier output', async t => {
