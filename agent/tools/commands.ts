@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { pipeline, type Readable } from 'node:stream'
 import { systemClock } from '../../runtime/clock.ts'
 import { StatusError } from '../../runtime/errors.ts'
 import { MISSING_PROGRAM } from '../../runtime/shell-script.ts'
@@ -37,6 +38,8 @@ export interface BulkCommandOptions {
    * Receives the standard output. If this is set, the output is not buffered and has no size limit.
    */
   readonly onOutput?: ((chunk: Buffer) => void) | undefined
+  /** Replaces the standard input. If the stream fails, the tool sees the end of its input. */
+  readonly feed?: Readable | undefined
   /** Receives a copy of standard output. The output is still buffered as usual. */
   readonly tapOutput?: ((chunk: Buffer) => void) | undefined
 }
@@ -180,7 +183,8 @@ export const hostCommands: Commands = {
           reject(new StatusError('NotFound', `${name} is not installed on this host`))
         else resolve({ code, stdout: textOf(stdout), stderr: textOf(stderr) })
       })
-      child.stdin.end(input ?? '')
+      if (job?.feed) pipeline(job.feed, child.stdin, () => undefined)
+      else child.stdin.end(input ?? '')
     }),
 }
 

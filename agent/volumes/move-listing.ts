@@ -3,13 +3,11 @@
 // the entries of the versions that it has on disk, so nothing depends on an agent's or a leader's
 // memory. The ctime alone would miss the files in a renamed directory.
 // @see docs/design/volume-data.md#moves
-import { createWriteStream } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Duplex, Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
-import { messageOf, StatusError } from '../../runtime/errors.ts'
+import { StatusError } from '../../runtime/errors.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
-import { type CopyPass, diskFullError, type LocalCopyDeps, runScript } from './local-copy/tools.ts'
+import { type CopyPass, type LocalCopyDeps, runScript } from './local-copy/tools.ts'
 import { serveProgram } from './rsync.ts'
 
 /** A sentinel modification time that does not occur on real files. */
@@ -26,12 +24,13 @@ const LIST = String.raw`root=$1 since=$2 && set --
 printf 'end\0'`
 
 /**
- * Gives the time $4 to the files under $1 whose entry in the listing $2 is not in $3, and removes
- * the entries that no longer hold from $3. Prints "cut" if the listing is incomplete, and "all" if
- * it could not mark the files. A path is resolved first, because the previous pass may have left a
- * symbolic link in the place of one of its directories.
+ * Stores the listing from standard input in $2. Gives the time $4 to the files under $1 whose entry
+ * is not in $3, and removes the entries that no longer hold from $3. Prints "cut" if the listing is
+ * incomplete, and "all" if it could not mark the files. A path is resolved first, because the
+ * previous pass may have left a symbolic link in the place of one of its directories.
  */
-const MARK = String.raw`cd "$1" && last=$(tail -z -n 1 "$2" | tr -d '\0') || exit
+const MARK = String.raw`umask 077 && cat >"$2" || exit
+cd "$1" && last=$(tail -z -n 1 "$2" | tr -d '\0') || exit
 case $last in
   end) ;;
   failed:*) echo "listing the files on the source node $last" >&2; exit 1 ;;
@@ -75,16 +74,15 @@ export async function suspectChanged(
   path: string,
   listing: Readable,
 ): Promise<void> {
-  const { signal } = pass
-  const [received, copied] = listingFiles(path)
-  await pipeline(listing, createWriteStream(received, { mode: 0o600 }), { signal }).catch(
-    (cause: unknown) => {
-      if (signal.aborted) throw new StatusError('Cancelled', 'the copy was cancelled')
-      throw diskFullError(messageOf(cause)) ?? notReceived(messageOf(cause))
-    },
+  const args = [MARK, path, ...listingFiles(path), SUSPECT] as const
+  const result = await runScript(deps, pass, args, undefined, listing).finally(() =>
+    listing.destroy(),
   )
-  const result = await runScript(deps, pass, [MARK, path, received, copied, SUSPECT])
-  if (result === 'cut\n') throw notReceived('the connection was closed')
+  if (result === 'cut\n')
+    throw new StatusError(
+      'Unavailable',
+      "cannot receive the list of the volume's files: the connection was closed",
+    )
   if (result !== '') await suspectFiles(deps, pass, path)
 }
 
@@ -110,8 +108,4 @@ export async function suspectFiles(
 /** Both files are next to the workspace's data, and are removed with it. */
 function listingFiles(path: string): readonly [received: string, copied: string] {
   return [`${dirname(path)}/.skein-listing`, `${dirname(path)}/.skein-copied`]
-}
-
-function notReceived(reason: string): StatusError {
-  return new StatusError('Unavailable', `cannot receive the list of the volume's files: ${reason}`)
 }

@@ -1,4 +1,5 @@
 // Runs the host tools that list and copy files for a local copy.
+import type { Readable } from 'node:stream'
 import { StatusError } from '../../../runtime/errors.ts'
 import { shellCommand } from '../../../runtime/shell-script.ts'
 import type { Commands } from '../../tools/commands.ts'
@@ -37,12 +38,13 @@ export async function runScript(
   { isInUse, signal }: CopyPass,
   [script, ...args]: readonly [string, ...string[]],
   onOutput?: (chunk: Buffer) => void,
-  input?: string,
+  input?: string | Readable,
 ): Promise<string> {
   // A cancellation reaches the script's children only if they are in their own process group.
   const argv = [...(isInUse ? [] : ['setsid', '--wait']), ...shellCommand(script, ...args)]
   const job = { signal, isUrgent: !isInUse, name: 'copying files', onOutput, staysAwake: true }
-  const { code, stdout, stderr } = await commands.run(argv, input, TOOL_MS, job)
+  const [text, feed] = typeof input === 'string' ? [input] : [undefined, input]
+  const { code, stdout, stderr } = await commands.run(argv, text, TOOL_MS, { ...job, feed })
   if (code === 0) return stdout
   throw copyError(stderr.trim() || `copying files failed with exit code ${code}`)
 }
