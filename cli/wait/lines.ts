@@ -102,6 +102,9 @@ export function lineOf(service: Service, slot: SlotView, names: NodeNameLookup):
     mark,
     isPassing: mark === 'busy',
   })
+  // A task that was stopped on request, as for a restore, has not failed.
+  if (state === TaskState.SHUTDOWN && !task.status?.error && failed === undefined)
+    return line('', 'busy')
   if (isTerminal(state)) return line(`: ${failureReason(task)}`, 'bad')
   if (names.isLost(task.nodeId)) {
     return { name: slot.name, text: `lost: node ${names.of(task.nodeId)} is down`, mark: 'bad' }

@@ -108,7 +108,7 @@ export function coveredText(data: readonly CheckpointData[]): string {
 export function uncoveredText(data: readonly UncoveredData[]): string {
   return [
     ...data.map(({ name, reason }) => `${name} (${REASONS[UNCOVERED_REASONS[reason]]})`),
-    'databases and other state outside the stack',
+    'anything outside the stack, such as an external database',
   ].join('; ')
 }
 

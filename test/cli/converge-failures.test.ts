@@ -48,6 +48,11 @@ const STOPPED = { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN }
 const FAILED = { state: TaskState.FAILED, desired: TaskState.SHUTDOWN }
 const UPDATE: WaitGoal = { ...GOAL, action: 'update' }
 
+t.test('a task that was stopped on request is not shown as a failure', async t => {
+  const { lines } = watch(GOAL, [[0, snapshot(web, [aTask(web, { slot: 1, ...STOPPED })])]])
+  t.match(lines[0], { text: /^shutdown on host-n1$/, mark: 'busy' })
+})
+
 function revision(specVersion: number, image: string, condition: RestartCondition): Service {
   const task = { container: { image }, restart: { condition } }
   return aService({ replicas: 1, specVersion, spec: { task } })
