@@ -16,7 +16,7 @@ UFW=/etc/ufw/applications.d
 FIREWALLD=/etc/firewalld/services
 NEEDRESTART=/etc/needrestart/conf.d
 LIBRARIES='libatomic.so.1 libstdc++.so.6'
-PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd base64 basename cat chmod chown comm cp cut date dd df dirname du env head id ln ls mkdir mktemp mv nice readlink rm rmdir seq sha256sum sleep sort stat sync tail timeout touch tr uname chattr find xargs grep gzip awk mount umount tar fallocate ionice setpriv unshare'
+PROGRAMS='ip bridge nft iptables conntrack ping flock sysctl nsenter modprobe groupadd base64 basename cat chmod chown comm cp cut date dd df dirname du env head id ln ls mkdir mktemp mv nice readlink realpath rm rmdir seq sha256sum sleep sort stat sync tail timeout touch tr uname chattr find xargs grep gzip awk mount umount tar fallocate ionice setpriv unshare'
 
 # These are the lines of programCheck() in runtime/shell-script.ts. A test keeps them up to date.
 for needed in cat:coreutils cp:coreutils dirname:coreutils env:coreutils 'getent:libc-bin (Fedora, RHEL: glibc-common)' grep:grep id:coreutils ln:coreutils mkdir:coreutils mv:coreutils readlink:coreutils rm:coreutils sed:sed sync:coreutils timeout:coreutils uname:coreutils; do
