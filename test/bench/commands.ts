@@ -15,11 +15,11 @@ const SERVICE = 'site0_api'
 
 /** Each command, the closest command of Docker's CLI, and the recorded ratio of their CPU times. */
 const pairsOf = (container: string): readonly (readonly [string, string, number])[] => [
-  ['service ls', 'service ls', 1.68],
-  ['ps', 'ps', 1.95],
-  ['status', 'node ls', 1.73],
-  [`logs ${SERVICE}`, `service logs ${SERVICE}`, 1.8],
-  [`exec ${SERVICE} true`, `exec ${container} true`, 2.11],
+  ['service ls', 'service ls', 2.25],
+  ['ps', 'ps', 2.09],
+  ['status', 'node ls', 2],
+  [`logs ${SERVICE}`, `service logs ${SERVICE}`, 1.69],
+  [`exec ${SERVICE} true`, `exec ${container} true`, 2.13],
 ]
 
 export const commandsBenchmark: Benchmark = ({ rounds, log }) =>

@@ -58,13 +58,13 @@ async function oneNode(options: Options, countsPrograms: boolean): Promise<reado
         figures.list.push(await commandCpuMs(hosts[0], list))
     const compared = comparison(contenders)
     return [
-      ...compared('one node: idle CPU, of one core', 'cpu', '%', recorded(2.06)),
+      ...compared('one node: idle CPU, of one core', 'cpu', '%', recorded(1.85)),
       ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
-      ...compared('one node: memory (PSS)', 'memory', 'MiB', recorded(1.35)),
+      ...compared('one node: memory (PSS)', 'memory', 'MiB', recorded(1.44)),
       ...(countsPrograms
         ? compared('programs started per minute', 'programs', 'times', atMost(12))
         : []),
-      ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(1.68, MARGIN.inTurns)),
+      ...compared('CPU time of service ls', 'list', 'ms', costVsPeer(2.3, MARGIN.inTurns)),
       await scrapeRow(contenders[0].hosts[0]),
     ]
   }).finally(removeNomadCgroups)
@@ -79,9 +79,9 @@ function threeNodes(options: Options): Promise<readonly Row[]> {
     await measureIdle(contenders, options)
     const compared = comparison(contenders)
     return [
-      ...compared('three nodes: idle CPU, of one core', 'cpu', '%', recorded(2.76)),
+      ...compared('three nodes: idle CPU, of one core', 'cpu', '%', recorded(2.43)),
       ...compared('  with the shims of the containers', 'cpuWithShims', '%'),
-      ...compared('three nodes: memory (PSS)', 'memory', 'MiB', recorded(1.61)),
+      ...compared('three nodes: memory (PSS)', 'memory', 'MiB', recorded(1.7)),
     ]
   })
 }

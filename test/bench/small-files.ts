@@ -20,7 +20,7 @@ const FILES_PER_DIRECTORY = 100
 /** A pause copies the files again that were written in the ten seconds before the first pass. */
 const SETTLE_MS = 10_100
 /** The recorded ratios of the checkpoint to `cp -a`, for 20,000 files. */
-const RATIOS = { seconds: 3.6, cpuSeconds: 3.8 } as const
+const RATIOS = { seconds: 1.8, cpuSeconds: 3.1 } as const
 
 interface Round {
   readonly cp: Cost
