@@ -1,6 +1,6 @@
 // Checks the end of a run: every service has converged, or the user can see why it has not.
 import { type Service, TaskState, UpdateState } from '../../../proto/index.ts'
-import { serviceFinding } from '../../../services/status/workloads.ts'
+import { serviceFinding } from '../../../services/status/services.ts'
 import type { CaseStage } from '../causes.ts'
 import type { SmallCluster } from '../cluster.ts'
 import { checkFallback } from './fallback.ts'

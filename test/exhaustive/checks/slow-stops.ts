@@ -1,6 +1,6 @@
 // Checks a service that has no process except those that are stopping.
 import { TaskState } from '../../../proto/index.ts'
-import { serviceFinding } from '../../../services/status/workloads.ts'
+import { serviceFinding } from '../../../services/status/services.ts'
 import type { SmallCluster } from '../cluster.ts'
 import { type ReportViolation, isWanted, labelOf, slotOf, stateOf } from './facts.ts'
 

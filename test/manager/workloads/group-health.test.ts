@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { explainTask } from '../../../manager/api/service/task.ts'
 import { type Task, TaskState } from '../../../proto/index.ts'
 import { isUpdating } from '../../../services/release/update.ts'
-import { serviceFinding } from '../../../services/status/workloads.ts'
+import { serviceFinding } from '../../../services/status/services.ts'
 import { aPathWorld, service } from '../data/paths/path-world.ts'
 import { SECOND } from '../world.ts'
 

@@ -13,7 +13,7 @@ import {
   TaskState,
 } from '../../../../proto/index.ts'
 import { byAge, observedState } from '../../../../services/task/task.ts'
-import { serviceFinding } from '../../../../services/status/workloads.ts'
+import { serviceFinding } from '../../../../services/status/services.ts'
 import { caller } from '../../api/fixture.ts'
 import { SECOND } from '../../world.ts'
 import { aStack, ATOMIC, HOOK, spec } from './fixture.ts'

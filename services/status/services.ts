@@ -1,9 +1,8 @@
-// The problems of services, jobs and standalone containers.
+// The problems of services and jobs.
 import {
   JobResult,
   RolloutPhase,
   type Service,
-  type StandaloneContainer,
   type Task,
   type TaskSpec,
   TaskState,
@@ -29,7 +28,6 @@ import {
   byAge,
   createdAtMs,
   isDesired,
-  isRunnable,
   isVacating,
   observedState,
   taskName,
@@ -51,7 +49,6 @@ import {
 import { isStoppedOnData } from '../release/serving-text.ts'
 import { sparedText } from '../group/health.ts'
 import { isDataOnItsWay } from '../node/drain.ts'
-import { lackedData } from '../data/missing-data.ts'
 import { waitCause, waitOf, waitText } from '../wait/wait.ts'
 import { stopWait } from '../wait/stored.ts'
 import { pendingWait } from './waits.ts'
@@ -265,7 +262,7 @@ function hasRecovered(task: Task, previous: Task | undefined, nowMs: number): bo
   return nowMs - (task.status?.runningAtMs ?? 0) >= neededMs
 }
 
-function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
+export function exitText(exitCode: number | undefined, isOutOfMemory = false): string {
   if (exitCode === undefined) return ''
   return ` (exit code ${exitCode}${isOutOfMemory ? ', out of memory' : ''})`
 }
@@ -367,54 +364,4 @@ function jobFinding(
     output: [last.error, ...errorExcerpt(last.lastLines, 3)],
     sinceMs: last.endedAtMs,
   }
-}
-
-/** A stopped container is a problem only if it has used up its restarts. */
-export function containerFinding(
-  state: StatusState,
-  container: StandaloneContainer,
-  nodes: NodesById,
-): Finding | undefined {
-  const task = state.get('task', container.taskId)
-  if (task?.explanation?.rootCause === 'local-data' && task.nodeId === '')
-    return {
-      code: 'blocked',
-      message: 'is waiting for its anonymous volumes',
-      remedy: `skein why ${shellQuote(displayName(container))}`,
-      output: [task.explanation.summary],
-    }
-  const status = task?.status?.container
-  if (!task || !status || !isRunnable(task) || isUnreachable(nodes.get(task.nodeId)))
-    return undefined
-  const details = {
-    remedy: `skein why ${shellQuote(displayName(container))}`,
-    output: errorExcerpt(status.lastLogLines, 3),
-  }
-  if (container.edit?.error)
-    return {
-      code: 'blocked',
-      message: 'is stuck: its interrupted edit cannot be finished or undone',
-      remedy: 'fix the cause, or remove the container',
-      output: [container.edit.error],
-    }
-  if (lackedData(task))
-    return {
-      code: 'blocked',
-      message: 'is missing its data',
-      remedy: `mount the disk, then run: docker restart ${shellQuote(displayName(container))}`,
-      output: [task.status?.error ?? ''],
-    }
-  const { restarts: failures = 0, exitCode, oomKilled } = status.crashLoop ?? {}
-  if (failures > 0) {
-    const loop =
-      status.state === 'exited'
-        ? `has failed after ${pluralize(failures, 'restart')} and will not be restarted again`
-        : `is crash-looping: restarted ${failures} times`
-    const message = loop + exitText(exitCode, oomKilled)
-    return { code: 'crash-loop', message, failures, ...details }
-  }
-  if (status.state === 'dead') return { code: 'unhealthy', message: 'is dead', ...details }
-  // The engine also marks paused and stopped containers as unhealthy.
-  const isFailing = status.state === 'running' && status.health === 'unhealthy'
-  return isFailing ? { code: 'unhealthy', message: 'is unhealthy', ...details } : undefined
 }
