@@ -15,8 +15,7 @@ export class ManualPage {
     const isMeant = (section: string): boolean =>
       !except.some(heading => section.split('\n', 1)[0]?.endsWith(`# ${heading}`))
     this.#text = sections.filter(isMeant).join('')
-    const blocks = this.#text.matchAll(/^```(?:sh)?\n([^]+?)^```$/gm)
-    const lines = [...blocks].flatMap(([, block = '']) => block.replaceAll('\\\n', '').split('\n'))
+    const lines = this.#blocks('', 'sh').flatMap(block => block.replaceAll('\\\n', '').split('\n'))
     this.#left = new Set(lines.map(line => line.trim().replace(/ {2,}/g, ' ')).filter(Boolean))
   }
 
@@ -37,10 +36,8 @@ export class ManualPage {
    * Returns the page's only code block in the given language, such as the JSON content of a file.
    */
   block(language: string): string {
-    const blocks = [
-      ...this.#text.matchAll(new RegExp(`^\`\`\`${language}\\n([^]+?)^\`\`\`$`, 'gm')),
-    ]
-    const [, content] = blocks.length === 1 ? (blocks[0] ?? []) : []
+    const blocks = this.#blocks(language)
+    const content = blocks.length === 1 ? blocks[0] : undefined
     if (content === undefined)
       throw new Error(`expected exactly one ${language} code block, found ${blocks.length}`)
     return content
@@ -49,5 +46,12 @@ export class ManualPage {
   /** Returns the lines from the page's code blocks that no test has used yet. */
   left(): readonly string[] {
     return [...this.#left]
+  }
+
+  /** Matches every block first, so that a closing fence is never taken for an opening one. */
+  #blocks(...languages: readonly string[]): readonly string[] {
+    return [...this.#text.matchAll(/^```(.*)\n([^]+?)^```$/gm)].flatMap(
+      ([, language = '', content = '']) => (languages.includes(language) ? [content] : []),
+    )
   }
 }
