@@ -1,7 +1,13 @@
 import { hasCode, StatusError } from '../../../../runtime/errors.ts'
 import type { VolumeListEntry } from '../../../../services/docker/swarm/write-volume.ts'
 import { type HttpResponse, done } from '../../http/response.ts'
-import { errorOfResponse, findOnNodes, onEach, requestNode } from '../engines/request.ts'
+import {
+  errorOfResponse,
+  findOnNodes,
+  type NodeResponse,
+  onEach,
+  requestNode,
+} from '../engines/request.ts'
 import type { Backend } from '../backend.ts'
 import type { DockerApiCall } from '../call.ts'
 import { knownVolumes } from './known.ts'
@@ -38,6 +44,7 @@ export async function removeVolume(backend: Backend, call: DockerApiCall): Promi
       : { node, status: 404, json: undefined, headers: {} },
   )
   const failed = answers.find(({ status }) => status !== 204 && status !== 404)
+  if (failed?.status === 409 && volume?.containers.length === 0) throw heldByTasks(name, failed)
   if (failed) throw errorOfResponse(failed)
   const isFound = volume !== undefined || answers.some(({ status }) => status === 204)
   if (!isFound) throw new StatusError('NotFound', `get ${name.slice(0, 200)}: no such volume`)
@@ -78,6 +85,16 @@ async function removeRecord({ control }: Backend, id: string, force: boolean): P
     if (hasCode(error, 'FailedPrecondition')) throw inUse(id, error.message)
     if (!hasCode(error, 'NotFound')) throw error
   })
+}
+
+/** The managers know no user of the volume, but the task history keeps stopped containers. */
+function heldByTasks(name: string, response: NodeResponse): StatusError {
+  const { code, message } = errorOfResponse(response)
+  const list = `docker ps -a --filter volume=${name}`
+  return new StatusError(
+    code,
+    `${message}; the container of a stopped task also counts: find it with "${list}", and remove it with "docker rm"`,
+  )
 }
 
 /** Creates the "volume is in use" error with Docker's exact message. */

@@ -113,6 +113,19 @@ t.test('does not remove a volume that a service uses', async t => {
   t.equal((await api.ask('DELETE', '/volumes/spare?force=1')).status, 204)
 })
 
+t.test("says how to remove a volume that a stopped task's container refers to", async t => {
+  const message = 'remove data: volume is in use - [c1]'
+  const api = await rig(t, {
+    m1: line => (line.startsWith('DELETE') ? { status: 409, json: { message } } : undefined),
+    w1: listing(),
+  })
+  await api.ask('POST', '/volumes/create', { Name: 'data' })
+  t.match(await api.ask('DELETE', '/volumes/data'), {
+    status: 409,
+    json: { message: /in use - \[c1\]; .*"docker ps -a --filter volume=data"/ },
+  })
+})
+
 t.test('prune keeps mounted volumes, and keeps named volumes unless all=true', async t => {
   const anonymous = 'a'.repeat(64)
   const volume = (Name: string, RefCount: number) => ({
