@@ -12,14 +12,12 @@ export function briefService(service: Service): Service {
   return { ...service, spec: spec && { ...spec, task }, previousSpec: null, workingSpec: null }
 }
 
-/** Drops the tasks that have stopped for good, except those that a job counts as completed. */
-export function briefTasks(tasks: readonly Task[]): Task[] {
-  return tasks
-    .filter(task => isDesired(task) || observedState(task) <= TaskState.COMPLETE)
-    .map(briefTask)
+/** False for a task that has stopped for good, unless a job counts it as completed. */
+export function isInBriefList(task: Task): boolean {
+  return isDesired(task) || observedState(task) <= TaskState.COMPLETE
 }
 
-function briefTask(task: Task): Task {
+export function briefTask(task: Task): Task {
   // The spec determines a container's owner, and explains why a task is slow to stop.
   if (!task.spec || isStandalone(task) || task.leaving) return task
   return { ...task, spec: imageOnly(task.spec), networks: [], endpoint: null, volumes: [] }

@@ -8,8 +8,9 @@ import {
   WaitReason,
 } from '../../../proto/index.ts'
 import type { Caller } from '../../../proto/service.ts'
+import { mapInSlices } from '../../../runtime/pace.ts'
 import { redact } from '../../../services/kinds/redact.ts'
-import { briefTasks } from '../../../services/status/brief.ts'
+import { briefTask, isInBriefList } from '../../../services/status/brief.ts'
 import { crashLoopText } from '../../../services/task/crash.ts'
 import { isDesired, observedState, stateName, taskName } from '../../../services/task/task.ts'
 import type { ReadTx } from '../../state/store/types.ts'
@@ -48,7 +49,10 @@ export async function listTasks(
       .flatMap(id => tx.tasksOfService(id))
       .filter(task => nodeId === '' || task.nodeId === nodeId)
   })
-  return { tasks: (request.brief ? briefTasks(tasks) : tasks).map(task => redact('task', task)) }
+  const listed = request.brief
+    ? await mapInSlices(deps.clock, tasks.filter(isInBriefList), briefTask)
+    : tasks
+  return { tasks: listed.map(task => redact('task', task)) }
 }
 
 /**
