@@ -27,6 +27,9 @@ const SERVICES = 10
 const ROUTES_PER_SERVICE = 100
 /** The least number of requests per CPU-second, as a multiple of Traefik's. */
 const RATIOS: Record<keyof typeof PROTOCOLS, number> = { 'HTTP/1.1': 2.3, 'HTTP/2': 3.6 }
+const SIDES = ['skein', 'peer'] as const
+/** The proxies alternate within a round, so that changes in the machine's speed affect both. */
+const TURNS = 5
 const CHANGES_PER_ROUND = 10
 /** The pause before each change, in which the systems finish the previous one. */
 const SETTLE_MS = 1_000
@@ -105,15 +108,22 @@ async function throughput(
   for (const protocol of ['HTTP/1.1', 'HTTP/2'] as const) {
     const measured = { skein: [] as number[], peer: [] as number[] }
     // The first round is a warm-up.
-    for (let round = 0; round <= rounds; round++)
-      for (const side of ['skein', 'peer'] as const) {
-        const { port, pid } = proxies[side]
-        const before = cpuSeconds(pid)
-        await sendRequests(cluster.lab, `${host.address}:${port}`, PROTOCOLS[protocol])
-        const rate = REQUESTS / (cpuSeconds(pid) - before)
+    for (let round = 0; round <= rounds; round++) {
+      const seconds = { skein: 0, peer: 0 }
+      for (let turn = 0; turn < TURNS; turn++)
+        for (const side of SIDES) {
+          const { port, pid } = proxies[side]
+          const before = cpuSeconds(pid)
+          const address = `${host.address}:${port}`
+          await sendRequests(cluster.lab, address, PROTOCOLS[protocol], REQUESTS / TURNS)
+          seconds[side] += cpuSeconds(pid) - before
+        }
+      for (const side of SIDES) {
+        const rate = REQUESTS / seconds[side]
         log(`${protocol}, round ${round}, ${side}: ${rate.toFixed(0)} requests per CPU-second`)
         if (round > 0) measured[side].push(rate)
       }
+    }
     const what = `${protocol} requests per CPU-second of the proxy`
     rows.push({ what, unit: '/s', ...measured, target: rateVsPeer(RATIOS[protocol], 1) })
   }

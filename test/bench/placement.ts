@@ -57,7 +57,7 @@ export const placementBenchmark: Benchmark = async ({ rounds, only, log }) => {
         unit: '× mean',
         skein: skein.map(each => each[phase]),
         peer: peer.map(each => each[phase]),
-        ...(phase === 'updated' && scenario.order === STOP_FIRST && { target: atMost(TARGET) }),
+        ...(phase === 'updated' && { target: atMost(TARGET) }),
       })
     }
   }

@@ -13,12 +13,13 @@ export async function sendRequests(
   lab: Lab,
   address: string,
   flags: readonly string[],
+  count = REQUESTS,
 ): Promise<void> {
-  const argv = ['h2load', `--requests=${REQUESTS}`, `--connect-to=${address}`, ...flags]
+  const argv = ['h2load', `--requests=${count}`, `--connect-to=${address}`, ...flags]
   const { stdout } = await lab.client.exec([...argv, `https://${SITE}/`], {
     timeoutMs: 300_000,
   })
-  if (!stdout.includes(`status codes: ${REQUESTS} 2xx`)) throw new Error(`h2load: ${stdout}`)
+  if (!stdout.includes(`status codes: ${count} 2xx`)) throw new Error(`h2load: ${stdout}`)
 }
 
 export async function listenerPid(host: Host, port: number): Promise<number> {
