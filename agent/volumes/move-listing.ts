@@ -43,9 +43,8 @@ comm -z -12 --nocheck-order "$3" "$2" >"$3.new" && mv "$3.new" "$3" || exit
     grep -azv '^/' | xargs -0 -r touch -c -h -d "$4" --
 } 2>&1 | grep -aqvE '(No such file or directory|Not a directory)$' && echo all; true`
 
-/** Gives the time $2 to the files under $1 that match the remaining arguments. */
-const TOUCH_FOUND = `root=$1 at=$2 && shift 2 &&
-  find "$root" -type f "$@" -exec touch -d "$at" {} +`
+/** Gives the time $2 to the files under $1. */
+const MARK_ALL = 'find "$1" -type f -exec touch -d "$2" {} +'
 
 /** Stores the settled entries of the listing $1 in $2. Any part of them is also correct. */
 const KEEP = `grep -azv '^?' "$1" >"$2" && rm "$1"`
@@ -95,14 +94,13 @@ export async function keepListing(
   await runScript(deps, pass, [KEEP, ...listingFiles(path)])
 }
 
-/** Makes rsync compare the files under `path` that match a test for `find`, by default all. */
+/** Makes rsync compare all files under `path` by content. */
 export async function suspectFiles(
   deps: LocalCopyDeps,
   pass: CopyPass,
   path: string,
-  test: readonly string[] = [],
 ): Promise<void> {
-  await runScript(deps, pass, [TOUCH_FOUND, path, SUSPECT, ...test])
+  await runScript(deps, pass, [MARK_ALL, path, SUSPECT])
 }
 
 /** Both files are next to the workspace's data, and are removed with it. */

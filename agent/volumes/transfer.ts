@@ -6,11 +6,10 @@ import type { PinDirectory } from '../../runtime/pinned-file.ts'
 import { shellCommand } from '../../runtime/shell-script.ts'
 import { atLowPriority } from '../tools/priority.ts'
 import { runTool, QUICK_MS, LONG_MS } from '../tools/run-tool.ts'
-import { suspectModified } from '../upgrade/unlisted-moves.ts'
 import { requireLocalVolume, requireUnused } from './engine-volumes.ts'
 import { isSpaceShort, removeOutdatedLinks } from './in-place.ts'
 import type { VolumeLinks } from './links.ts'
-import { keepListing, serveListing, suspectChanged } from './move-listing.ts'
+import { keepListing, serveListing, suspectChanged, suspectFiles } from './move-listing.ts'
 import { fetchByRsync, listChanged, moduleConfig, serveRsync } from './rsync.ts'
 import { listMovedFiles } from './seed/moved-files.ts'
 import { hasRecord, recordPath } from './seed/record.ts'
@@ -52,7 +51,7 @@ export async function offerVolume(
   ])
   // The final copy skips the flush: no later copy will compare timestamps, and flushing a busy
   // disk would prolong the downtime.
-  const atMs = last ? 0 : await flush(deps, volume.original ?? volume.path)
+  const unsettledSinceMs = last ? undefined : await flush(deps, volume.original ?? volume.path)
   await volume.refresh?.()
   const totalBytes = last ? 0 : await sizeOf(deps, volume.path)
   const solid = !last && (await hasNoSparseFiles(deps, volume.path))
@@ -61,13 +60,13 @@ export async function offerVolume(
   await fs.write(file, moduleConfig(volume.path))
   const open = await links.offer(toNodeId, connection => serveRsync(file, connection, !last))
   const listing = await links.offer(toNodeId, connection =>
-    serveListing(volume.path, connection, last ? undefined : atMs),
+    serveListing(volume.path, connection, unsettledSinceMs),
   )
   const { address, token } = open
   const listingToken = listing.token
   const { labels, options } = volume
   return {
-    offer: { address, token, listingToken, atMs, totalBytes, labels, options, solid, seeded },
+    offer: { address, token, listingToken, totalBytes, labels, options, solid, seeded },
     async close() {
       open.close()
       listing.close()
@@ -114,7 +113,7 @@ export async function fetchVolume(
     const isInPlace = await isSpaceShort(deps, path)
     const pass = { path, isInUse: !last, hasHoles: !offer.solid, isInPlace, signal, onProgress }
     if (listingToken) await suspectChanged(deps, pass, path, await connect(listingToken))
-    else await suspectModified(deps, pass, path, order.fetch)
+    else await suspectFiles(deps, pass, path)
     if (isInPlace)
       await removeOutdatedLinks(deps.commands, path, async () =>
         listChanged(await connect(offer.token), pass),

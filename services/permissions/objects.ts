@@ -235,7 +235,7 @@ export const VOLUME = message<P.Volume>({
   backup: BACKUP,
   otherBackups: list(BACKUP),
   move: message<P.VolumeMove>({
-    ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs checkedAtMs'),
+    ...status('id fromNodeId toNodeId owner phase startedAtMs settlingAtMs'),
     ...status('copiedBytes totalBytes keepSource force error together wait groupWait forDrain'),
     restore: message<P.VolumeRestore>({
       repository: REPOSITORY,

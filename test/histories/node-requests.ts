@@ -98,7 +98,7 @@ function volumeReport({ id, disk }: AskedNode, order: VolumeOrder): object | und
   if (order.kind === 'offer') {
     // The token carries the data to the node that fetches it.
     const token = JSON.stringify(disk.contents.get(order.offer.directory || order.volume) ?? null)
-    return { offer: { address: `${id}:1`, token, atMs: 1 } }
+    return { offer: { address: `${id}:1`, token } }
   }
   if (order.kind === 'fetch') {
     const content = JSON.parse(order.fetch.offer?.token ?? 'null') as string | null

@@ -83,8 +83,7 @@ export class Disks {
       stream.send({ ...make(v1.StreamFrame, { streamId: request.id }), ...frame })
     send({})
     // An offer stays open until the leader closes its stream.
-    if (order.kind === 'offer')
-      return send({ volume: make(v1.VolumeReport, { offer: { atMs: clock.now() } }) })
+    if (order.kind === 'offer') return send({ volume: make(v1.VolumeReport, { offer: {} }) })
     // A copy pass misses the records that are written after it has begun.
     const source = order.kind === 'fetch' && this.find(order.fetch.fromNodeId, order.volume)
     const copy = { run: 0, record: 0, ...source }

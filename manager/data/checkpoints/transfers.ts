@@ -179,7 +179,7 @@ async function sendCopy(
   const offering = { moveId: '', volume: copy, kind: 'offer', offer } as const
   const opened = await on(fromNodeId, openOffer(deps, fromNodeId, offering, signal))
   try {
-    const fetch = { fromNodeId, offer: opened.offer, changedSinceMs: 0, last: true }
+    const fetch = { fromNodeId, offer: opened.offer, last: true }
     const order = { moveId: '', volume: name, kind: 'fetch', fetch } as const
     await on(toNodeId, orderNode(deps, toNodeId, order, signal))
   } finally {

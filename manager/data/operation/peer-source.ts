@@ -83,15 +83,7 @@ async function copyData(
   const { totalBytes } = offer
   let { isReserved } = before
   try {
-    const changedSinceMs =
-      deps.store.view(tx => tx.get('volume', volume.id)?.move?.checkedAtMs) ?? 0
-    const fetch = {
-      fromNodeId,
-      offer,
-      changedSinceMs,
-      last,
-      ...(directory && { fromDirectory: true }),
-    }
+    const fetch = { fromNodeId, offer, last, ...(directory && { fromDirectory: true }) }
     await orderNode(deps, toNodeId, { ...order, kind: 'fetch', fetch }, signal, report => {
       isReserved ||= report.reserved
       const copiedBytes = Math.min(report.copiedBytes, totalBytes)
@@ -101,7 +93,6 @@ async function copyData(
     opened.close()
   }
   const endedMs = deps.clock.monotonic()
-  const checked = { checkedAtMs: offer.atMs, copiedBytes: totalBytes, totalBytes }
-  if (!last) await context.write(tx => save(tx, checked))
+  if (!last) await context.write(tx => save(tx, { copiedBytes: totalBytes, totalBytes }))
   return { endedMs, isReserved, isSolid: offer.solid }
 }

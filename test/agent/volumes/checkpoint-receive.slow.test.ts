@@ -44,7 +44,7 @@ async function withCheckpoint(t: Test) {
     const offer = make(v1.OfferVolume, { toNodeId: to.nodeId })
     const offering = { moveId: '', volume: COPY, kind: 'offer', offer } as const
     const opened = await openOffer(leader, '0', offering, signal)
-    const fetch = { fromNodeId: from.nodeId, offer: opened.offer, changedSinceMs: 0, last: true }
+    const fetch = { fromNodeId: from.nodeId, offer: opened.offer, last: true }
     await orderNode(leader, '1', { moveId: '', volume: RECEIVED, kind: 'fetch', fetch }, signal)
       .finally(() => opened.close())
       .finally(() => from.idle())

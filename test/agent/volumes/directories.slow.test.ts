@@ -31,7 +31,7 @@ for (const path of ['data', 'data/rows'])
       await withDirectories(from, new Map([['db', `${root}/${path}`]]), async deps => {
         const opened = await offerVolume(deps, 'db', { toNodeId: to.nodeId, last })
         t.notOk(opened.offer.seeded)
-        const fetch = { fromNodeId: from.nodeId, offer: opened.offer, changedSinceMs: 0, last }
+        const fetch = { fromNodeId: from.nodeId, offer: opened.offer, last }
         const order = { volume: 'db', moveId: 'm1', fetch }
         try {
           await fetchVolume(to, order, signal, () => undefined)

@@ -25,11 +25,8 @@ async function aMove(t: Test, fill: string) {
   const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
   const change = (script: string): string => sh(path, `${PUT}; ${script}`)
   change(`mkdir one two; put one/f one; put two/f two; ${fill}`)
-  let changedSinceMs = 0
-  const pass = async (options: Parameters<typeof movePass>[2] = {}, node: Side = to) => {
-    const atMs = await movePass(from, node, { changedSinceMs, ...options })
-    if (!options.last) changedSinceMs = atMs
-  }
+  const pass = (options: Parameters<typeof movePass>[2] = {}, node: Side = to) =>
+    movePass(from, node, options)
   await pass()
   const assertMoved = () => t.same(describeTree(to.path('db')), describeTree(path))
   return { to, change, pass, assertMoved }
@@ -105,12 +102,19 @@ t.test('an outdated symbolic link does not lead out of the copy', async t => {
   t.equal(sh(outside, 'stat -c %Y f'), '1000\n')
 })
 
+t.test('same-looking files are copied from a source that sends no listing', async t => {
+  const { change, pass, assertMoved } = await aMove(t, FILES)
+  change(CHANGES)
+  await pass({ last: true, isListed: false })
+  assertMoved()
+})
+
 t.test('a move continues if a node is upgraded from 0.6 between its passes', async t => {
   const [from, to] = await twoNodes(t)
   const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
   sh(path, `${PUT}; put f old`)
-  const changedSinceMs = await movePass(from, to, { isListed: false })
+  await movePass(from, to, { isListed: false })
   sh(path, `${PUT}; put f new`)
-  await movePass(from, to, { changedSinceMs, last: true })
+  await movePass(from, to, { last: true })
   t.same(describeTree(to.path('db')), describeTree(path))
 })

@@ -97,7 +97,7 @@ t.test('a move keeps the reserve, even if the data has grown since it was measur
   const { from, to } = await aVolume(t)
   const copy = async (side: Side, last: boolean): Promise<void> => {
     const opened = await offerVolume(from, 'db', { toNodeId: to.nodeId, last })
-    const fetch = { fromNodeId: from.nodeId, offer: opened.offer, changedSinceMs: 0, last }
+    const fetch = { fromNodeId: from.nodeId, offer: opened.offer, last }
     await fetchVolume(side, { ...target, fetch }, signal, () => undefined).finally(() =>
       opened.close(),
     )

@@ -137,9 +137,9 @@ for (const type of ['ext4', 'tmpfs'] as const) {
       const [from, to] = await twoNodes(t)
       const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
       const write = await mountedPage(t, path, type)
-      const atMs = await movePass(from, to, { isListed })
+      await movePass(from, to, { isListed })
       await write()
-      await movePass(from, to, { changedSinceMs: atMs, last: true, isListed })
+      await movePass(from, to, { last: true, isListed })
       t.equal(startOf(`${to.path('db')}/${MOUNT}`), NEW)
     })
 }
@@ -156,12 +156,11 @@ for (const isListed of [true, false])
         now: () => Math.round(statSync(`${data}/slow`).mtimeMs) + 5_000,
       }
       const from = { ...side, volumes: node.volumes, clock }
-      let atMs: number
       {
         await using _ = await holdWrite(`${data}/slow`)
-        atMs = await movePass(from, to, { isListed })
+        await movePass(from, to, { isListed })
       }
-      await movePass(from, to, { changedSinceMs: atMs, last: true, isListed })
+      await movePass(from, to, { last: true, isListed })
       t.equal(startOf(to.path('db')), NEW)
     },
   )

@@ -7,12 +7,12 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { cleanUpLeftover } from '../../../agent/volumes/leftover.ts'
 import { VolumeLinks } from '../../../agent/volumes/links.ts'
-import { fetchVolume, offerVolume } from '../../../agent/volumes/transfer.ts'
 import { markPath } from '../../../agent/volumes/marks.ts'
 import { Workspace } from '../../../agent/volumes/workspace.ts'
 import { v1 } from '../../../proto/index.ts'
 import { ensurePackages } from '../../lab/install.ts'
 import { wrapTools } from '../../support/wrapped-tools.ts'
+import { movePass } from './move-pass.ts'
 import { type Side, twoNodes } from './two-nodes.ts'
 
 const isRoot = process.getuid?.() === 0
@@ -25,20 +25,7 @@ const sh = (script: string, cwd?: string): string =>
  * How far back to look for changed files. The window is generous because, on a busy machine, a file
  * may be copied long after it was written.
  */
-const SINCE_MS = 600_000
-
-/** Sends one transfer request to each node, as the volume mover does. */
-async function copy(from: Side, to: Side, last: boolean, changedSinceMs = 0): Promise<number> {
-  const opened = await offerVolume(from, 'db', { toNodeId: to.nodeId, last })
-  try {
-    const fetch = { fromNodeId: from.nodeId, offer: opened.offer, changedSinceMs, last }
-    const order = { volume: 'db', moveId: 'm1', fetch }
-    await fetchVolume(to, order, new AbortController().signal, () => undefined)
-    return opened.offer.atMs - SINCE_MS
-  } finally {
-    await opened.close()
-  }
-}
+const copy = (from: Side, to: Side, last: boolean) => movePass(from, to, { last })
 
 t.test('transfers every file type unchanged', { skip }, async t => {
   const [from, to] = await twoNodes(t)
@@ -50,13 +37,13 @@ of two lines'; chmod 700 .; chown 70:70 .`,
     path,
   )
   const before = sh(LISTING, path)
-  const atMs = await copy(from, to, false)
+  await copy(from, to, false)
   // Change the content but not the size or mtime, as a program that writes through mmap can.
   sh(
     'touch -r d/f /tmp/skein-ref; echo TEXT > d/f; touch -r /tmp/skein-ref d/f; rm /tmp/skein-ref',
     path,
   )
-  await copy(from, to, true, atMs)
+  await copy(from, to, true)
   t.equal(sh('cat d/f', to.path('db')), 'TEXT\n')
   t.equal(sh(LISTING, to.path('db')), before)
   t.ok(Number(sh('stat -c %b sparse', to.path('db'))) < 1_000, 'sparse files stay sparse')
@@ -77,11 +64,11 @@ t.test(
     const [from, to] = await twoNodes(t)
     const { path } = await from.volumes.create({ name: 'db', labels: {}, options: {} })
     sh('echo text > f', path)
-    const firstMs = await copy(from, to, false)
+    await copy(from, to, false)
     sh('touch -r f ../ref; echo TEXT > f; touch -r ../ref f', path)
-    const later = { ...from, clock: { ...from.clock, now: () => from.clock.now() + 2 * SINCE_MS } }
-    const secondMs = await copy(later, to, false, firstMs)
-    await copy(later, to, true, secondMs)
+    const later = { ...from, clock: { ...from.clock, now: () => from.clock.now() + 1_200_000 } }
+    await copy(later, to, false)
+    await copy(later, to, true)
     t.equal(sh('cat f', to.path('db')), 'TEXT\n')
   },
 )
@@ -163,9 +150,9 @@ t.test('a changed file needs no space for a second copy', { skip }, async t => {
   sh(`mount -t tmpfs -o size=6m none ${base}`)
   t.teardown(() => sh(`umount ${base}`))
   sh('head -c 3M /dev/urandom > large; head -c 2M /dev/urandom > linked; ln linked link', path)
-  const atMs = await copy(from, to, false)
+  await copy(from, to, false)
   sh('echo more >> large; echo more >> linked', path)
-  await copy(from, to, true, atMs)
+  await copy(from, to, true)
   t.equal(sh(CONTENTS, to.path('db')), sh(CONTENTS, path))
 })
 
@@ -185,7 +172,7 @@ t.test(
      find . -type f -exec touch -d @1000 {} +`,
       path,
     )
-    const atMs = await copy(from, to, false)
+    await copy(from, to, false)
     sh(
       `rm ${odd} m y; echo new > ${odd}; echo newer > m; ln x y; rm -r d; echo file > d
      fallocate -p -o 1M -l 7M punched; echo data | dd of=filled bs=1M seek=4 conv=notrunc status=none
@@ -201,8 +188,8 @@ t.test(
       process.nextTick(() => setImmediate(() => connection.resume()))
       return connection
     }
-    await t.rejects(copy(from, { ...to, links: { connect } as VolumeLinks }, false, atMs))
-    await copy(from, to, true, atMs)
+    await t.rejects(copy(from, { ...to, links: { connect } as VolumeLinks }, false))
+    await copy(from, to, true)
     // Exclude directories, because their size depends on the file system.
     const state = `${LISTING} | grep -av '^ d '; ${CONTENTS}`
     t.equal(sh(state, to.path('db')), sh(state, path))

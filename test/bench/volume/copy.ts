@@ -66,7 +66,7 @@ type Side = Awaited<ReturnType<typeof twoNodes>>[number]
 async function copy(from: Side, to: Side): Promise<void> {
   const opened = await offerVolume(from, 'db', { toNodeId: to.nodeId, last: false })
   const { offer } = opened
-  const fetch = { fromNodeId: from.nodeId, offer, changedSinceMs: 0, last: false }
+  const fetch = { fromNodeId: from.nodeId, offer, last: false }
   const order = { volume: 'db', moveId: 'm1', fetch }
   await fetchVolume(to, order, new AbortController().signal, () => undefined)
   await opened.close()

@@ -110,7 +110,6 @@ export class DataWorld {
       const offer = make(v1.VolumeOffer, {
         address: `${nodeId}:1`,
         token: 't',
-        atMs: 1,
         totalBytes: 100,
       })
       send({ volume: make(v1.VolumeReport, { offer }) })
