@@ -360,11 +360,10 @@ function diffRoutes(have: readonly ManagedRoute[], want: NetworkPlan, { ip }: Ba
   for (const route of have) {
     if (route.device !== want.bridge || wanted.delete(nameOf(route))) continue
     const type = route.table === 'local' ? 'local ' : ''
-    // Specify the protocol, so that the kernel's route for the same subnet is not deleted.
-    const protocol = route.table === 'main' ? ` proto ${ROUTE_PROTOCOL}` : ''
-    ip.push(
-      `route del ${type}${route.destination} dev ${want.bridge} table ${route.table}${protocol}`,
-    )
+    // The route may have vanished with the bridge's old address. Without the protocol, this would
+    // then delete the kernel's own route to the new address or its subnet.
+    const where = `dev ${want.bridge} table ${route.table} proto ${ROUTE_PROTOCOL}`
+    ip.push(`route del ${type}${route.destination} ${where}`)
   }
   for (const { table, destination, device, source, via } of wanted.values()) {
     const way = via === '' ? `dev ${device}` : `via ${via} dev ${device} onlink`

@@ -98,3 +98,22 @@ t.test('replaces a VXLAN device with unknown settings once', async t => {
     t.same([await isRecreated(commands), await isRecreated(commands)], [true, false])
   })
 })
+
+t.test("a bridge's former virtual IP can become its address", async t => {
+  await inTemporaryNamespace(async commands => {
+    const apply = async (address: string, virtualIp: string) => {
+      const table = aTable(1, ['h1'], {
+        gateways: [{ nodeId: 'h1', address }],
+        services: [{ serviceId: 's', virtualIp }],
+      })
+      const { networks } = planNetworks(aState([table]), 1500)
+      const changes = diffKernel(await readKernel(commands, networks), networks)
+      await applyKernel(commands, { ...changes, sysctls: [] })
+    }
+    await apply('10.1.0.253', '10.1.0.252')
+    await apply('10.1.0.252', '10.1.0.253')
+    const { stdout } = await commands.run('ip route show table local'.split(' '), '', 20_000)
+    t.match(stdout, /^local 10.1.0.252 dev ovb1001 proto kernel/m)
+    t.match(stdout, /^local 10.1.0.253 dev ovb1001 proto 79/m)
+  })
+})
