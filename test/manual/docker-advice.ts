@@ -15,7 +15,7 @@ const COMMANDS: Readonly<Record<string, DockerCommand>> = {
   inspect: { needs: 1, flags: [] },
   load: { needs: 0, flags: ['-q', '-i'] },
   login: PLAIN,
-  ps: { needs: 0, flags: ['-q', '--filter'] },
+  ps: { needs: 0, flags: ['-a', '-q', '--filter'] },
   pull: { needs: 1, flags: [] },
   rename: { needs: 2, flags: [] },
   'buildx build': { needs: 1, flags: [] },
