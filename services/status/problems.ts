@@ -109,8 +109,9 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
   const reporting = [...nodes.values()].filter(node => node.description?.networkProblems.length)
   const checkSpread = spreadCheck(state, nodes)
   yield* problemsOfKind(state, 'service', service => {
+    const tasks = state.tasksOfService(service.id)
     const advised = (found: Finding | undefined): Finding | undefined =>
-      found && withDataRollback(found, service, state.tasksOfService(service.id), facts.undoOf)
+      found && withDataRollback(found, service, tasks, facts.undoOf)
     const finding = advised(serviceFinding(state, service, nodes, nowMs))
     if (finding) failing.add(service.id)
     const { contentProblem = '' } = service
@@ -124,16 +125,11 @@ export function* problemsOf(state: StatusState, facts: StatusFacts): Generator<r
       facts.newerFilesOf(service),
       jobOutputs.get(nameOf(service)),
       portFinding(service, reporting),
-      !finding && closedPortFinding(service, state.tasksOfService(service.id), nodes, nowMs),
-      sharedDatabaseFinding(
-        service,
-        state.tasksOfService(service.id),
-        nodes,
-        storedRecords(state, service.id),
-      ),
-      outdatedFinding(state.tasksOfService(service.id), nodes),
+      !finding && closedPortFinding(service, tasks, nodes, nowMs),
+      sharedDatabaseFinding(service, tasks, nodes, storedRecords(state, service.id)),
+      outdatedFinding(tasks, nodes),
       retirementFinding(service, nowMs) ?? keptPortFinding(state, service, nowMs),
-      killedProcessFinding(state.tasksOfService(service.id), nodes),
+      killedProcessFinding(tasks, nodes),
       contentProblem !== '' && {
         code: 'content-copies-missing',
         message: `is missing copies: ${contentProblem}`,

@@ -76,8 +76,8 @@ export function predecessorNotes(state: StatusState, next: Task): readonly strin
 }
 
 /** Explains why a task reserves less than its revision specifies. */
-export function reservationNotes(state: StatusState, task: Task): readonly string[] {
-  const { spec, meta, watch, workingSpec } = state.get('service', task.serviceId) ?? {}
+export function reservationNotes(service: Service | undefined, task: Task): readonly string[] {
+  const { spec, meta, watch, workingSpec } = service ?? {}
   const working = task.specVersion === watch?.workingVersion ? workingSpec : null
   const own = task.specVersion === meta?.specVersion ? spec : working
   return own && !fits(demandOf(own.task), demandOf(task.spec))
@@ -88,11 +88,11 @@ export function reservationNotes(state: StatusState, task: Task): readonly strin
 }
 
 export function reservationFinding(
-  state: StatusState,
+  service: Service,
   tasks: readonly Task[],
   name: string,
 ): Finding | undefined {
-  const [note] = tasks.filter(isRunnable).flatMap(task => reservationNotes(state, task))
+  const [note] = tasks.filter(isRunnable).flatMap(task => reservationNotes(service, task))
   if (!note) return undefined
   const remedy = `make room, then run: skein restart ${name}`
   return { code: 'blocked', severity: 'warning', message: `has a task that ${note}`, remedy }

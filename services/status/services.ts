@@ -172,7 +172,7 @@ function specificFinding(
     const delay =
       waitFinding(service, tasks, nowMs) ??
       slowStartFinding(service, reachable, remedy, nowMs) ??
-      reservationFinding(state, tasks, name)
+      reservationFinding(service, tasks, name)
     return delay && { ...delay, ...counts }
   }
   const message = `is missing ${pluralize(missing, 'task')}${unknown > 0 ? ' and has tasks on an unreachable node' : ''}${drainText(slots, nodes)}`
@@ -335,8 +335,8 @@ function missingTasks(
   const covered = slots.filter(
     slot =>
       slot.at(-1)?.leaving?.suspended ||
-      hasFinished(slot) ||
-      slot.some(task => isDesired(task) && !isOverdue(task)),
+      slot.some(task => isDesired(task) && !isOverdue(task)) ||
+      hasFinished(slot),
   )
   const missing = (desiredReplicas(spec, service.scaling) ?? 0) - covered.length
   const isJustScaled = nowMs - (meta?.updatedAtMs ?? 0) < SETTLE_MS

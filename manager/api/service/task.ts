@@ -76,7 +76,7 @@ export async function explainTask(
           ...lostHomeNotes(tx, task, deps.clock.now()),
           ...missingDataNotes(tx, task),
           ...predecessorNotes(tx, task),
-          ...reservationNotes(tx, task),
+          ...reservationNotes(tx.get('service', task.serviceId), task),
           ...[sparedText(tx, task)].filter(Boolean),
           ...tx
             .tasksOfSlot(task.serviceId, task.slot)
