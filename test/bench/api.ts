@@ -28,10 +28,13 @@ export const apiBenchmark: Benchmark = async ({ rounds, log }) => {
     const cluster = await Cluster.up(lab)
     const [asked, , far] = lab.hosts
     if (!asked || !far) throw new Error('the lab has too few hosts')
-    const skein = `/proc/${cluster.daemonPid(asked)}/root/run/skein/skein.sock`
+    const sockets = `/proc/${cluster.daemonPid(asked)}/root/run/skein`
+    const skein = `${sockets}/skein.sock`
     log(`${CONTAINERS} containers`)
     await Promise.all(lab.hosts.map(host => fill(host, CONTAINERS / lab.hosts.length)))
     const box = await boxOn(skein, far)
+    // The first command that calls a daemon stores the bytecode that later commands start from.
+    await promisify(execFile)(SKEIN, ['--host', `unix://${sockets}/control.sock`, 'node', 'ls'])
     const [typed, ps, alone, exec, copied, logged, started] = Array.from({ length: 7 }, pair)
     for (let round = 1; round <= rounds; round++) {
       log(`round ${round} of ${rounds}`)

@@ -48,6 +48,13 @@ export async function startWithoutManagers(
   }
 }
 
+/** Returns the average seconds that an engine needs to replace a running container. */
+export async function secondsToReplace(host: Host, count: number): Promise<number> {
+  const startMs = performance.now()
+  for (let n = 0; n < count; n++) await (await startWithoutManagers([host], 1)).remove()
+  return (performance.now() - startMs) / 1000 / count
+}
+
 /**
  * Waits until the engines have no containers and the machine is quiet. Engines and the kernel clean
  * up for seconds after the last container has stopped, which would delay the next measurement.

@@ -6,6 +6,7 @@ import { Lab } from '../lab/lab.ts'
 import type { Host } from '../lab/lab.ts'
 import { Managers } from '../chaos/managers.ts'
 import { until } from '../support/cluster.ts'
+import { besideCommit, type Build } from './checkout.ts'
 import { CLOSELY_WATCHED, longestBlockMs } from './scrape.ts'
 import type { Benchmark, Row, Target } from './report.ts'
 import { MARGIN, vsElectionTimeout, vsReference } from './targets.ts'
@@ -14,16 +15,30 @@ const LAB = 'skein-failover'
 const SETTLE_MS = 60_000
 const ATTEMPT_MS = 5_000
 
-export const failoverBenchmark: Benchmark = async ({ rounds, only, log }) => {
+type Outages = ReadonlyMap<string, readonly Outage[]>
+
+export const failoverBenchmark: Benchmark = async ({ rounds, only, against, log }) => {
   const blows = Object.entries(BLOWS).filter(([name]) => only === undefined || name === only)
   if (blows.length === 0) throw new Error(`--only takes one of ${Object.keys(BLOWS).join(', ')}`)
-  await (await Lab.attach(LAB).catch(() => undefined))?.down()
-  const lab = await Lab.up({ hosts: 3, name: LAB, engines: false, log })
+  if (against === undefined) return rows(await measure(blows, rounds, { lab: LAB, log }))
+  const [own, other] = await besideCommit(against, log, build => measure(blows, rounds, build))
+  const peers = rows(other)
+  return rows(own).map((row, at) => ({ ...row, peer: peers[at]?.skein ?? [] }))
+}
+
+async function measure(
+  blows: readonly (readonly [name: string, Blow])[],
+  rounds: number,
+  { lab: name, log, launcher }: Pick<Build, 'lab' | 'log'> & Partial<Build>,
+): Promise<Outages> {
+  await (await Lab.attach(name).catch(() => undefined))?.down()
+  const lab = await Lab.up({ hosts: 3, name, engines: false, log })
   try {
     const managers = await Managers.up(lab, () => undefined, {
       fakeClocks: false,
       smallDisk: false,
       env: CLOSELY_WATCHED,
+      ...(launcher && { launcher }),
     })
     managers.supervise()
     const outages = new Map(blows.map(([name]) => [name, [] as Outage[]]))
@@ -32,7 +47,7 @@ export const failoverBenchmark: Benchmark = async ({ rounds, only, log }) => {
       for (const [name, blow] of blows) outages.get(name)?.push(await outage(managers, blow))
     }
     await managers.leaveAlone()
-    return rows(outages)
+    return outages
   } finally {
     await lab.down()
   }
@@ -99,7 +114,7 @@ async function outage(managers: Managers, blow: Blow): Promise<Outage> {
   return { seconds, longestBlockMs: blockMs }
 }
 
-function rows(outages: ReadonlyMap<string, readonly Outage[]>): readonly Row[] {
+function rows(outages: Outages): readonly Row[] {
   const lasted = (blow: string): number[] => (outages.get(blow) ?? []).map(({ seconds }) => seconds)
   const killed = lasted('kill')
   const blockMs = Math.max(...[...outages.values()].flat().map(outage => outage.longestBlockMs))

@@ -38,6 +38,7 @@ export const fleetBenchmark: Benchmark = async ({
     size: part === 'tenth' ? tenth : size,
     store: part === 'etcd' ? part : 'raft',
     tree: OWN_TREE,
+    lab: 'skein-fleet',
     log,
   })
   if (against !== undefined) {

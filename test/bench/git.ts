@@ -62,12 +62,21 @@ async function measure(lab: Lab, rounds: number, log: (line: string) => void): P
     if (code !== 0) throw new Error(`the manual deploy failed: ${stderr}`)
   }
   const push = async (commit: string): Promise<void> => {
+    const startMs = Date.now()
     await repository.git('push', '--quiet')
+    const pushedMs = Date.now()
     const hasSucceeded = async (): Promise<boolean> => {
       const { links } = await unary(control, control.listGitLinks, {})
       const { attempt } = links[0]?.link ?? {}
       if (attempt?.commit !== commit || attempt.endedAtMs === 0) return false
       if (attempt.state !== GitState.GIT_SUCCEEDED) throw new Error(attempt.message)
+      const [noticedMs, deployMs] = [
+        attempt.startedAtMs - pushedMs,
+        attempt.endedAtMs - attempt.startedAtMs,
+      ]
+      log(
+        `  git push ${pushedMs - startMs} ms, webhook and fetch ${noticedMs} ms, deploy ${deployMs} ms`,
+      )
       return true
     }
     if (!(await waitFor(hasSucceeded, LIMIT_MS, POLL_MS))) throw new Error(await run('git ls'))

@@ -64,7 +64,7 @@ export type Benchmark = (options: {
   readonly nodes?: number
   /** The number of nodes that store each network's endpoints in the fleet benchmark. */
   readonly keepers?: number
-  /** The commit with which the fleet benchmark compares this build. */
+  /** The commit with which the fleet, update and failover benchmarks compare this build. */
   readonly against?: string
   readonly log: (line: string) => void
 }) => Promise<readonly Row[]>

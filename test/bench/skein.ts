@@ -13,8 +13,11 @@ export type Control = GrpcClient<InstanceType<typeof v1.Control>, typeof v1>
 /**
  * Runs Skein's daemons on the test lab's Docker engines and sends requests to the daemons over
  * their sockets.
+ * @param launcher the deploy/skein of another build, for the daemons
  */
-export function skein(): System & { cluster(): Cluster; control(host: Host): Control } {
+export function skein(
+  launcher?: string,
+): System & { cluster(): Cluster; control(host: Host): Control } {
   let cluster: Cluster | undefined
   const clients = new Map<string, Control>()
   const up = (): Cluster => {
@@ -46,7 +49,7 @@ export function skein(): System & { cluster(): Cluster; control(host: Host): Con
     control,
 
     async up(lab: Lab) {
-      cluster = await Cluster.up(lab)
+      cluster = await Cluster.up(lab, { ...(launcher && { launcher }) })
       // Connect in advance so that the comparison is fair: the Docker client has already been used.
       await unary(first(), first().listNodes, {})
     },

@@ -54,17 +54,17 @@ export async function onLab<T>(
   use: (lab: Lab) => Promise<T>,
   log: (line: string) => void,
   hosts = 3,
-  disk: Pick<UpOptions, 'engineDiskMiB' | 'engineFileSystem'> = {},
+  options: Pick<UpOptions, 'engineDiskMiB' | 'engineFileSystem' | 'name'> = {},
 ): Promise<T> {
-  await (await Lab.attach(LAB).catch(() => undefined))?.down()
+  const { name = LAB } = options
+  await (await Lab.attach(name).catch(() => undefined))?.down()
   const lab = await Lab.up({
     hosts,
-    name: LAB,
+    name,
     engine: testedEngines(),
-    subnet: '10.79.0',
     liveRestore: false,
     log,
-    ...disk,
+    ...options,
   })
   try {
     return await use(lab)

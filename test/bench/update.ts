@@ -1,51 +1,76 @@
 // Compares Skein's rolling updates with Docker Swarm's. Both use the same engines and update one
 // task of a Compose service at a time, in alternating rounds.
 import type { Lab } from '../lab/lab.ts'
+import { besideCommit } from './checkout.ts'
 import { dockerSwarm } from './docker-swarm.ts'
-import { countRunning, secondsToStart, secondsUntil } from './engine.ts'
-import type { Benchmark } from './report.ts'
+import { countRunning, secondsToReplace, secondsToStart, secondsUntil } from './engine.ts'
+import type { Benchmark, Row, Target } from './report.ts'
 import { skein } from './skein.ts'
 import { onLab, type System, VERSION_LABEL } from './system.ts'
-import { costVsPeer, MARGIN } from './targets.ts'
+import { costVsPeer } from './targets.ts'
 
 interface MeasuredUpdate {
   readonly size: number
   readonly order: 'stop-first' | 'start-first'
-  /** The recorded ratio of Skein's time to Swarm's. */
+  /** The recorded ratio of Skein's time to that of an engine that replaces as many containers. */
   readonly ratio: number
 }
 
-const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 0.17 }
+/** The seconds for each update, in each round. */
+type Rounds = (readonly number[])[]
+
+const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 2 }
 const UPDATES: readonly MeasuredUpdate[] = [
-  { size: 6, order: 'stop-first', ratio: 0.18 },
-  { size: 6, order: 'start-first', ratio: 0.35 },
+  { size: 6, order: 'stop-first', ratio: 2 },
+  { size: 6, order: 'start-first', ratio: 2 },
   HEADLINE,
 ]
 const LIMIT_S = 600
+const REPLACEMENTS = 10
 
 /**
  * Measures the time from the update request until all running containers of the service have the
- * new version.
+ * new version. Most of Swarm's time is fixed waits, so the ratio to it depends on the machine's
+ * speed. The ratio to the engine's own time does not.
  */
-export const updateBenchmark: Benchmark = async ({ rounds, only, log }) => {
+export const updateBenchmark: Benchmark = async ({ rounds, only, against, log }) => {
   if (only !== undefined && only !== 'headline')
     throw new Error(`--only ${only}: expected headline`)
   const updates = only === undefined ? UPDATES : [HEADLINE]
-  const measured = updates.map(({ size, order, ratio }) => ({
-    what: `${size} tasks updated, ${order}`,
-    skein: [] as number[],
-    peer: [] as number[],
-    target: costVsPeer(ratio, MARGIN.inTurns),
-  }))
+  const [own, peer, engine]: [Rounds, Rounds, Rounds] = [[], [], []]
   for (let round = 1; round <= rounds; round++) {
-    for (const system of [dockerSwarm(), skein()]) {
-      log(`round ${round} of ${rounds}: ${system.name}`)
-      const seconds = await onLab(lab => measure(system, lab, updates, log), log)
-      for (const [at, row] of measured.entries())
-        row[system.name === 'Skein' ? 'skein' : 'peer'].push(seconds[at] ?? Number.NaN)
+    log(`round ${round} of ${rounds}`)
+    if (against !== undefined) {
+      const seconds = await besideCommit(against, log, ({ launcher, lab: name, log }) =>
+        onLab(lab => measure(skein(launcher), lab, updates, log), log, 3, { name }),
+      )
+      own.push(seconds[0])
+      peer.push(seconds[1])
+      continue
     }
+    peer.push(await onLab(lab => measure(dockerSwarm(), lab, updates, log), log))
+    await onLab(async lab => {
+      own.push(await measure(skein(), lab, updates, log))
+      const each = await secondsToReplace(lab.host('h1'), REPLACEMENTS)
+      engine.push(updates.map(({ size }) => size * each))
+    }, log)
   }
-  return measured.map(row => ({ ...row, unit: 's' as const }))
+  return updates.flatMap(({ size, order, ratio }, at) => {
+    const of = (all: Rounds): number[] => all.map(seconds => seconds[at] ?? Number.NaN)
+    const row = (what: string, other: Rounds, target?: Target): Row => ({
+      what,
+      unit: 's',
+      skein: of(own),
+      peer: of(other),
+      ...(target && { target }),
+    })
+    const what = `${size} tasks updated, ${order}`
+    if (against !== undefined) return row(what, peer)
+    return [
+      row(what, peer, costVsPeer(1, 1)),
+      row('  beside the engine alone', engine, costVsPeer(ratio)),
+    ]
+  })
 }
 
 async function measure(
@@ -66,7 +91,7 @@ async function measure(
     await secondsToStart(lab.hosts, updated, () => system.update(name, 'next'))
     await secondsUntil('the last old task', LIMIT_S, async () => (await all()) === size)
     found.push((performance.now() - startMs) / 1000)
-    log(`  ${size} tasks updated, ${order}: ${found.at(-1)?.toFixed(2)}`)
+    log(`  ${system.name}: ${size} tasks updated, ${order}: ${found.at(-1)?.toFixed(2)}`)
     if (at === updates.length - 1) break
     await system.remove(name)
     await secondsUntil('removal', LIMIT_S, async () => (await all()) === 0)

@@ -1,5 +1,5 @@
-// Compares this build with another commit, in turns. Managers and agents both come from the commit.
-import { builtTree, OWN_TREE } from '../checkout.ts'
+// Compares this build with another commit. Managers and agents both come from the commit.
+import { besideCommit } from '../checkout.ts'
 import type { Row } from '../report.ts'
 import { type FleetOptions, type LoadFigures, runLoad } from './run.ts'
 
@@ -10,15 +10,12 @@ export async function compareWith(
 ): Promise<readonly Row[]> {
   const { size, log } = options
   const [own, other]: [LoadFigures[], LoadFigures[]] = [[], []]
-  const builds = [
-    { name: 'this build', tree: OWN_TREE, results: own },
-    { name: commit, tree: await builtTree(commit), results: other },
-  ]
-  for (let round = 1; round <= rounds; round++)
-    for (const { name, tree, results } of round % 2 === 1 ? builds : builds.toReversed()) {
-      log(`round ${round} of ${rounds}: ${size.nodes} nodes, ${name}`)
-      results.push(await runLoad({ ...options, tree }))
-    }
+  for (let round = 1; round <= rounds; round++) {
+    log(`round ${round} of ${rounds}: ${size.nodes} nodes for each build`)
+    const figures = await besideCommit(commit, log, build => runLoad({ ...options, ...build }))
+    own.push(figures[0])
+    other.push(figures[1])
+  }
   const row = (what: string, unit: Row['unit'], value: (figures: LoadFigures) => number): Row => ({
     what,
     unit,

@@ -14,7 +14,6 @@ import { isProfiled, profiled } from './profiled.ts'
 import { type Usage, usageOf } from './usage.ts'
 import type { Question } from './writer.ts'
 
-const LAB = 'skein-fleet'
 /** The Debian release that provides etcd 3.5. */
 const ETCD_SUITE = 'trixie'
 const ETCD_PORT = 2379
@@ -39,10 +38,11 @@ export class FleetManagers {
   static async up(
     store: StateStore,
     tree: string,
+    name: string,
     log: (line: string) => void,
   ): Promise<FleetManagers> {
-    await (await Lab.attach(LAB).catch(() => undefined))?.down()
-    const lab = await Lab.up({ hosts: 3, name: LAB, engines: false, log })
+    await (await Lab.attach(name).catch(() => undefined))?.down()
+    const lab = await Lab.up({ hosts: 3, name, engines: false, log })
     try {
       const env = { ...profiled(), ...(store === 'etcd' && (await startEtcd(lab, log))) }
       const launcher = join(tree, 'deploy/skein')

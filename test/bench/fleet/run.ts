@@ -57,6 +57,7 @@ export interface FleetOptions {
   readonly store: StateStore
   /** The built source tree that provides the managers and agents. */
   readonly tree: string
+  readonly lab: string
   readonly log: (line: string) => void
 }
 
@@ -71,8 +72,8 @@ export function runLoad(options: FleetOptions): Promise<LoadFigures> {
 }
 
 async function withFleet<T>(options: FleetOptions, use: (fleet: Fleet) => Promise<T>): Promise<T> {
-  const { size, store, tree, log } = options
-  const managers = await FleetManagers.up(store, tree, log)
+  const { size, store, tree, lab, log } = options
+  const managers = await FleetManagers.up(store, tree, lab, log)
   let crowd: Crowd | undefined
   try {
     crowd = await Crowd.start(managers.lab, size, tree)
