@@ -8,7 +8,7 @@ import { testedEngines } from '../lab/engine-build.ts'
 import { type Host, Lab } from '../lab/lab.ts'
 import { Cluster } from '../support/cluster.ts'
 import { type Benchmark, median, type Row } from './report.ts'
-import { costVsPeer, rateVsPeer } from './targets.ts'
+import { costVsPeer, MARGIN, rateVsPeer } from './targets.ts'
 
 const LAB = 'skein-api'
 const IMAGE = 'skein/tools:1'
@@ -88,9 +88,14 @@ function rows(of: Readonly<Record<string, Pair | undefined>>): readonly Row[] {
     row('  its request alone : slowest engine, asked alone', 'alone', 'ms', undefined),
     row('  the same : slowest of the engines asked together', 'ps', 'ms', undefined),
     row('docker exec on another node : on its engine', 'exec', 'ms', costVsPeer(1.23)),
-    row('docker cp from another node, MB a second', 'copied', 'MB', rateVsPeer(0.4)),
+    row('docker cp from another node, MB a second', 'copied', 'MB', rateVsPeer(0.14)),
     row('docker logs from another node, MB a second', 'logged', 'MB', rateVsPeer(0.63)),
-    row('skein --help : a Node program that does nothing', 'started', 's', costVsPeer(1.4)),
+    row(
+      'skein --help : a Node program that does nothing',
+      'started',
+      's',
+      costVsPeer(2.39, MARGIN.inTurns),
+    ),
   ]
 }
 

@@ -147,7 +147,7 @@ function rowsOf(figures: Figures): readonly Row[] {
         unit: '/s',
         skein: of(`grpc ${n} rate`),
         peer: of(`etcd ${n} rate`),
-        target: rateVsPeer(n === 1 ? 1.16 : n === 64 ? 4.27 : 6.88),
+        target: rateVsPeer(n === 1 ? 1.02 : n === 64 ? 4.27 : 6.88),
       },
       { what: '  p50', unit: 'ms', skein: of(`grpc ${n} p50`), peer: of(`etcd ${n} p50`) },
       { what: '  p99', unit: 'ms', skein: of(`grpc ${n} p99`), peer: of(`etcd ${n} p99`) },

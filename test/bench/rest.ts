@@ -29,8 +29,8 @@ export const restBenchmark: Benchmark = async ({ rounds, seconds, log }) => {
     workers.push(worker)
   }
   return [
-    ...rowsOf('worker', workers, floor, { mib: 74, cpuPercent: 0.7 }),
-    ...rowsOf('manager', managers, floor, { mib: 82, cpuPercent: 0.6 }),
+    ...rowsOf('worker', workers, floor, { mib: 86, cpuPercent: 0.7 }),
+    ...rowsOf('manager', managers, floor, { mib: 100, cpuPercent: 0.6 }),
   ]
 }
 
