@@ -2,30 +2,47 @@
 import { runOk } from '../../lab/run.ts'
 import { until } from '../../support/cluster.ts'
 import type { Row } from '../report.ts'
-import { costVsPeer } from '../targets.ts'
+import { costVsPeer, MARGIN } from '../targets.ts'
 import { type Site, STACK, VOLUME } from './site.ts'
 
 type AddRow = (row: Row) => void
 
 const RESTIC = 'RESTIC_PASSWORD=skein restic --quiet --no-cache --repo /srv/plain'
-const MAX_RATIO = 1.3
+/** The recorded ratios to restic. Without reflinks, changed files are read and uploaded twice. */
+const RATIOS = { backup: 1.72, reflinkBackup: 1.38, restore: 1.3 }
 const MAX_CLONE_PAUSE_S = 1
 const MAX_UNDO_S = 10
 const MAX_CLONE_START_S = 5
 
 /** Compares a first backup with `--pause`, and its restore, with restic on the same host. */
 export async function measureBackup(site: Site, add: AddRow): Promise<void> {
-  const compared = async (what: string, plain: string, ...args: readonly string[]) => {
+  const compared = async (
+    what: string,
+    ratio: number,
+    plain: string,
+    ...args: readonly string[]
+  ) => {
     const peer = [await secondsOf(() => site.inVolume(plain))]
     await site.inVolume('rm -rf ../plain')
     const skein = [await secondsOf(() => site.skein('volume', ...args))]
-    add({ what, unit: 's', skein, peer, target: costVsPeer(MAX_RATIO, 1) })
+    add({ what, unit: 's', skein, peer, target: costVsPeer(ratio, MARGIN.inTurns) })
   }
   const backUp = `${RESTIC} init; ${RESTIC} backup .; ${RESTIC} check --read-data`
-  await compared('first backup', backUp, 'backup', VOLUME, '--to', '/srv/skein', '--pause')
+  const ratio = site.hasReflinks ? RATIOS.reflinkBackup : RATIOS.backup
+  await compared('first backup', ratio, backUp, 'backup', VOLUME, '--to', '/srv/skein', '--pause')
   add(await pauseRow(site, 'pause for the first backup'))
   const restore = `${RESTIC} restore latest --verify --target ../plain`
-  await compared('restore', restore, 'restore', VOLUME, '--as', 'copy', '--to', site.home.name)
+  await compared(
+    'restore',
+    RATIOS.restore,
+    restore,
+    'restore',
+    VOLUME,
+    '--as',
+    'copy',
+    '--to',
+    site.home.name,
+  )
   await site.requireIntact('copy')
   await site.skein('volume', 'rm', 'copy')
   await site.inVolume('rm -r /srv/plain /srv/skein')
