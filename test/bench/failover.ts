@@ -23,7 +23,13 @@ export const failoverBenchmark: Benchmark = async ({ rounds, only, against, log 
   if (against === undefined) return rows(await measure(blows, rounds, { lab: LAB, log }))
   const [own, other] = await besideCommit(against, log, build => measure(blows, rounds, build))
   const peers = rows(other)
-  return rows(own).map((row, at) => ({ ...row, peer: peers[at]?.skein ?? [] }))
+  // The limits apply to one cluster on an idle machine.
+  return rows(own).map(({ what, unit, skein }, at) => ({
+    what,
+    unit,
+    skein,
+    peer: peers[at]?.skein ?? [],
+  }))
 }
 
 async function measure(

@@ -19,10 +19,10 @@ interface MeasuredUpdate {
 /** The seconds for each update, in each round. */
 type Rounds = (readonly number[])[]
 
-const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 2 }
+const HEADLINE: MeasuredUpdate = { size: 30, order: 'stop-first', ratio: 2.34 }
 const UPDATES: readonly MeasuredUpdate[] = [
-  { size: 6, order: 'stop-first', ratio: 2 },
-  { size: 6, order: 'start-first', ratio: 2 },
+  { size: 6, order: 'stop-first', ratio: 2.46 },
+  { size: 6, order: 'start-first', ratio: 1.45 },
   HEADLINE,
 ]
 const LIMIT_S = 600
