@@ -28,9 +28,9 @@ interface MeasuredStart {
 }
 
 const HEADLINE_STARTS: readonly MeasuredStart[] = [
-  { size: 6, isInStack: true, ratio: 0.9 },
-  { size: 30, isInStack: true, ratio: 0.9 },
-  { size: 6, isInStack: false, ratio: 0.9 },
+  { size: 6, isInStack: true, ratio: 1.15 },
+  { size: 30, isInStack: true, ratio: 1.06 },
+  { size: 6, isInStack: false, ratio: 0.99 },
   { size: 30, isInStack: false, ratio: 1 },
 ]
 const STARTS = [...HEADLINE_STARTS, { size: 100, isInStack: false, ratio: 1 }]
