@@ -1,6 +1,6 @@
 // Builds another commit for comparison. A recorded release (test/released) is not enough, because
 // it lacks the sources from which a benchmark bundles its own processes.
-import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { runOk } from '../lab/run.ts'
 
@@ -43,7 +43,7 @@ export async function besideCommit<T>(
 }
 
 /**
- * Unpacks and builds a commit with the installed dependencies, and returns its directory. Later
+ * Unpacks and builds a commit with its own dependencies, and returns its directory. Later
  * calls reuse the build.
  */
 async function builtTree(commit: string): Promise<string> {
@@ -53,21 +53,12 @@ async function builtTree(commit: string): Promise<string> {
   // The build writes this file last.
   if (existsSync(join(tree, 'dist/package.json'))) return tree
   rmSync(tree, { recursive: true, force: true })
-  mkdirSync(join(tree, 'node_modules/.bin'), { recursive: true })
+  mkdirSync(tree, { recursive: true })
   const archive = join(tree, 'sources.tar')
   await git('archive', '--output', archive, id)
   await runOk(['tar', '-xf', archive, '-C', tree, '--exclude=biome.json', '--exclude=*.test.ts'])
   rmSync(archive)
-  const modules = join(OWN_TREE, 'node_modules')
-  const programs = readdirSync(join(modules, '.bin')).map(name => join('.bin', name))
-  for (const name of [...readdirSync(modules).filter(name => name !== '.bin'), ...programs]) {
-    const workspace = join(tree, 'packages', name)
-    const target = existsSync(workspace) ? workspace : join(modules, name)
-    symlinkSync(target, join(tree, 'node_modules', name))
-  }
-  // The build of an older commit starts its TypeScript with this command.
-  const tsx = join(tree, 'node_modules/.bin/tsx')
-  if (!existsSync(tsx)) symlinkSync(process.execPath, tsx)
+  await runOk(['npm', 'ci', '--ignore-scripts', '--prefix', tree], { timeoutMs: BUILD_MS })
   await runOk([process.execPath, join(tree, 'deploy/build.mjs')], { timeoutMs: BUILD_MS })
   return tree
 }

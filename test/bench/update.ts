@@ -31,7 +31,7 @@ const REPLACEMENTS = 10
 /**
  * Measures the time from the update request until all running containers of the service have the
  * new version. Most of Swarm's time is fixed waits, so the ratio to it depends on the machine's
- * speed. The ratio to the engine's own time does not.
+ * speed. The check therefore also compares with the engine's own time.
  */
 export const updateBenchmark: Benchmark = async ({ rounds, only, against, log }) => {
   if (only !== undefined && only !== 'headline')
